@@ -138,6 +138,7 @@ quern_cc_library(
     include/quern/cluster/internal/fitness_report.h
     include/quern/cluster/internal/load_meter.h
     include/quern/cluster/internal/store_guards.h
+    include/quern/cluster/internal/store_loss_texts.h
     include/quern/cluster/locate_request.h
     include/quern/cluster/lock_limits.h
     include/quern/cluster/name_check.h

@@ -82,10 +82,13 @@ quern_cc_library(
     src/process/exit_deadline.cc
     src/process/start_signals.cc
     src/process/systemd_notifier.cc
+    src/state_store/guarded_store.cc
+    src/state_store/separate_guard.cc
     src/state_store/separate_stores.cc
     src/state_store/store_choice.cc
     src/state_store/store_lease.cc
     src/state_store/store_user.cc
+    src/state_store/store_witnesses.cc
     src/stop/accepted_work.cc
     src/stop/hand_over.cc
     src/stop/orderly_stop.cc

@@ -246,12 +246,19 @@ Status ClusterNode::Impl::Connect() {
 }
 
 StatusOr<StateStore*> ClusterNode::Impl::OpenStates() {
-  StateCatalog* const database = stores_.own().catalog.get();
+  StateCatalog* database = stores_.FrontOf(stores_.own().catalog.get());
   if (database == nullptr) internal::WarnOfUnusedState(url_, options_.data, *logger_);
+  if (database == nullptr && url_.kind == ControlPlaneUrl::Kind::kEmbedded) {
+    const StatusOr<StateStore*> states = source_->States();
+    if (!states.ok()) return states.status();
+    if (Status added = stores_.AddStateFile(**states); !added.ok()) return added;
+    if (source_->IsDurable()) database = stores_.FrontOf(source_->Catalog());
+  }
   if (global_source_ == nullptr)
     return database != nullptr ? &database->store() : source_->States();
   datacenter::HomeStateStoreOptions options = internal::HomeStateOptionsFrom(options_, *logger_);
-  options.global_store = stores_.global().catalog.get();
+  options.global_store = stores_.FrontOf(stores_.global().catalog.get());
+  options.global_guard = stores_.global_guard();
   options.global_store_bytes_max = stores_.global().state_bytes_max;
   return home_states_.Open(*source_, database, *global_source_, guards_, std::move(options));
 }
@@ -260,6 +267,7 @@ Status ClusterNode::Impl::StartSystem() {
   SystemOptions options = options_.system;
   log_.GiveTo(options);
   options.stop_timeout = internal::SystemStopTimeout(options.stop_timeout);
+  options.state_store = stores_.FrontOf(options.state_store);
   if (options.state_store == nullptr) {
     const StatusOr<StateStore*> states = OpenStates();
     if (!states.ok()) return states.status();
@@ -357,6 +365,7 @@ Status ClusterNode::Impl::StartHttpPort() {
 }
 
 Status ClusterNode::Impl::Join() {
+  stores_.OnJoining();
   if (Status joined = membership_->Join(); !joined.ok()) return Explain(options_, joined);
   const Status added = stop_->Joined(*membership_, source_->ServesOthers());
   if (!added.ok()) return added;

@@ -215,16 +215,12 @@ TEST_F(SeparateStoreTest, ANodeWithADatabaseCannotJoinNodesWithoutOne) {
               StatusIs(Code::kFailedPrecondition, HasSubstr("may still run")));
 }
 
-TEST_F(SeparateStoreTest, ANodeStopsWhenItsDatabaseIsEmptiedAndDoesNotStartOnIt) {
+TEST_F(SeparateStoreTest, ANodeDoesNotStartOnADatabaseThatWasEmptiedBefore) {
   Server server;
-  Node node = ClusterNode::Start(On("nats", server->url())).value();
-  ASSERT_THAT(Add(*node, 1), IsOkAndHolds(1));
+  ASSERT_THAT(Visit(On("nats", server->url())), IsOkAndHolds(1));
 
   ASSERT_EQ(server.Sql("TRUNCATE quern.grain_state"), "");
 
-  EXPECT_THAT(node->RunUntilSignal(),
-              StatusIs(Code::kFailedPrecondition, HasSubstr("has been emptied")));
-  node.reset();
   EXPECT_THAT(Visit(On("nats", server->url())),
               StatusIs(Code::kFailedPrecondition, HasSubstr("is empty")));
 }

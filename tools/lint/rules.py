@@ -232,6 +232,7 @@ EXCEPTIONS = (
     Exception_("spread class", "web/src/json/without_json.cc", "it is built instead of json_tree.cc"),
     Exception_("thread", "web/src/http/http_server.cc", "probes must be answered while every other thread is busy"),
     Exception_("clock", "admin/src/base/process_usage.cc", "it reads CPU time, which no Clock has"),
+    Exception_("thread", "node/src/state_store/separate_guard.h", "an audit blocks, and activations wait for it"),
     Exception_("thread", "runtime/providers/postgres/", "blocking calls of the library"),
     Exception_("environment", "runtime/providers/postgres/src/address.cc", "libpq reads these variables, too"),
     Exception_("environment", "runtime/providers/postgres/src/local_postgres.cc", "where the server's programs are"),

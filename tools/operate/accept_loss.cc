@@ -24,7 +24,7 @@ A store that has lost state cannot tell a lost grain from a new one, so each gra
 answers DATA_LOSS. This command ends that on all nodes, and cannot be undone: a grain that has
 started empty keeps its new state. If there is a backup, import it instead.
 
-It covers the control plane of one node, and the global one. That node must allow changes
+It covers all stores of one node, including the global ones. That node must allow changes
 (QUERN_ADMIN_WRITABLE=yes). If none does, start one with QUERN_RECOVER_CONTROL_PLANE=yes, which
 accepts each loss while it runs.
 )";

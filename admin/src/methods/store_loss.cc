@@ -18,9 +18,17 @@ constexpr size_t kLossTextBytesMax = 300;
 
 // All nodes that use a store describe it alike, so that their reports become one problem.
 std::string DescribeStore(const LocalNode& node, const cluster::StoreGuard& guard) {
-  if (guard.name() == cluster::internal::kGlobalStore) return "the global control plane";
+  using cluster::internal::kKindStorePrefix;
+  const std::string& name = guard.name();
+  if (name == cluster::internal::kGlobalStore) return "the global control plane";
+  if (name == cluster::internal::kGlobalDatabase) return "the global state store";
+  if (name.starts_with(kKindStorePrefix)) {
+    return "the store of the kind " + name.substr(kKindStorePrefix.size());
+  }
+  const std::string store =
+      name == cluster::internal::kOwnDatabase ? "the state store" : "the control plane";
   const std::string& datacenter = node.facts.datacenter;
-  return datacenter.empty() ? "the control plane" : "the control plane of " + datacenter;
+  return datacenter.empty() ? store : store + " of " + datacenter;
 }
 
 Status AcceptLosses(const Call& call, const v1::AcceptLossRequest& /*request*/,

@@ -25,6 +25,12 @@ inline constexpr StoreRisk kStoreRisks[] = {
              "writes in a power failure",
      .advice = "The log of the node names the server. Upgrade it and then restart the node, or "
                "accept the risk with QUERN_ALLOW_OLD_NATS_SERVER=yes."},
+    {.gauge = "quern_state_stores_with_async_standbys",
+     .id = "no_synchronous_standby",
+     .text = "PostgreSQL has standbys of which none is synchronous, so a failover can lose "
+             "acknowledged saves",
+     .advice = "Set synchronous_standby_names, and keep synchronous_commit above local. After such "
+               "a loss, grains without stored state answer DATA_LOSS."},
     {.gauge = "quern_state_stores_without_sync",
      .id = "store_does_not_sync",
      .text = "when it started, PostgreSQL had fsync off, and so can lose acknowledged saves in a "

@@ -13,16 +13,13 @@
 
 #include "census_audit.h"
 #include "quern/cluster/control_plane_limits.h"
+#include "quern/cluster/internal/store_loss_texts.h"
 #include "quern/support/backoff.h"
 
 namespace quern::cluster {
 namespace {
 
 using internal::CensusAudit;
-
-constexpr char kWaysOutOfALoss[] =
-    "import a backup, or let the lost grains start empty with \"quern accept-loss\" "
-    "(docs/operate/backup.md)";
 
 // Decides when to audit, and answers the calls that wait for an audit.
 class AuditingGuard final : public StoreGuard {
@@ -97,9 +94,6 @@ class AuditingGuard final : public StoreGuard {
     return [done = std::move(done)](const StatusOr<std::string>& end) { done(end.status()); };
   }
   static Status Stopped() { return absl::CancelledError("the store was closed"); }
-  static Status Refusal(const std::string& loss) {
-    return absl::DataLossError("the store has lost state (" + loss + "): " + kWaysOutOfALoss);
-  }
 
   void Wait(Wish wish, Duration timeout, Accepted done) {
     {
@@ -122,9 +116,10 @@ class AuditingGuard final : public StoreGuard {
   }
 
   void Fail(const Waiter& waiter) {
-    const std::string why = "cannot check whether the store has lost state: " + last_error_;
+    const std::string why = internal::kCannotCheckForLoss + last_error_;
     if (waiter.wish != Wish::kVerify) return waiter.done(absl::DeadlineExceededError(why));
-    if (!audit_.known().loss().empty()) return waiter.done(Refusal(audit_.known().loss()));
+    if (!audit_.known().loss().empty())
+      return waiter.done(internal::LossRefusal(audit_.known().loss()));
     waiter.done(WithReason(absl::UnavailableError(why), Reason::kStorageUnavailable));
   }
 
@@ -190,7 +185,7 @@ class AuditingGuard final : public StoreGuard {
     const std::string loss = audit_.known().loss();
     for (const Waiter& waiter : TakeWaiters(last_served)) {
       const bool refuses = waiter.wish == Wish::kVerify && !loss.empty();
-      refuses ? waiter.done(Refusal(loss)) : waiter.done(result.accepted);
+      refuses ? waiter.done(internal::LossRefusal(loss)) : waiter.done(result.accepted);
     }
     executor_->Post([this] { Advance(); });
   }
@@ -242,14 +237,7 @@ class AuditingGuard final : public StoreGuard {
 
   void LogChanges(const StoreHealth& before, const StoreHealth& now, const std::string& accepted) {
     Logger& logger = *options_.logger;
-    if (before.loss.empty() && !now.loss.empty()) {
-      logger.Log(LogLevel::kError,
-                 "the store has lost state: grains without stored state answer DATA_LOSS",
-                 {{"store", options_.name}, {"why", now.loss}, {"advice", kWaysOutOfALoss}});
-    } else if (now.loss.empty() && (!before.loss.empty() || !accepted.empty())) {
-      logger.Log(LogLevel::kWarn, "a loss of state is accepted: lost grains start empty",
-                 {{"store", options_.name}, {"loss", accepted.empty() ? before.loss : accepted}});
-    }
+    internal::LogLoss(logger, options_.name, {before.loss, now.loss, accepted});
     if (before.failure.empty() && !now.failure.empty()) {
       logger.Log(LogLevel::kError, "the store fails all calls",
                  {{"store", options_.name}, {"why", now.failure}});

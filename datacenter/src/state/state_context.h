@@ -11,6 +11,7 @@
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/datacenter/global_plane_health.h"
 #include "quern/datacenter/home_state_store.h"
+#include "quern/runtime/internal/store_front.h"
 #include "quern/support/scoped_executor.h"
 
 namespace quern::datacenter {
@@ -22,7 +23,8 @@ struct StateContext {
         executor(std::make_shared<support::ScopedExecutor>(inner)),
         on_plane{OnPlane(inner, /*for_copies=*/false), OnPlane(inner, /*for_copies=*/true)},
         global(options.global_store != nullptr ? options.global_store->store() : *on_plane[0]),
-        copies(options.global_store != nullptr ? global : *on_plane[1]) {}
+        copies(options.global_store != nullptr ? quern::internal::StoreFront::ForCopies(global)
+                                               : *on_plane[1]) {}
 
   std::unique_ptr<StateStore> OnPlane(Executor& inner, bool for_copies) const {
     if (options.global_store != nullptr) return nullptr;

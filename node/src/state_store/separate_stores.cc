@@ -8,15 +8,26 @@
 
 #include "options/environment.h"
 #include "quern/cluster/internal/blocking_calls.h"
+#include "quern/runtime/internal/store_front.h"
 #include "quern/runtime/metrics.h"
+#include "quern/runtime/offload.h"
 #include "quern/runtime/system_service.h"
 #include "quern/support/url.h"
+#include "state_store/guarded_store.h"
 
 namespace quern::internal {
 namespace {
 
 constexpr Duration kCallTimeout = std::chrono::seconds(2);
 constexpr Duration kRetryPause = std::chrono::milliseconds(100);
+constexpr Duration kIdleAuditPauseMin = std::chrono::milliseconds(250);
+constexpr Duration kIdleAuditPauseMax = std::chrono::seconds(5);
+
+// SQLite is the only store of a single process that is known to outlive it.
+bool IsStateFile(StateStore& store) {
+  return !store.seen_by_other_processes() && store.row_store() != nullptr &&
+         dynamic_cast<StateCatalog*>(&store) != nullptr;
+}
 
 Status ConfirmControlPlane(const StoreChoice& choice, Duration timeout) {
   const Time deadline = TimeAfter(SystemClock().Now(), timeout);
@@ -31,25 +42,35 @@ Status ConfirmControlPlane(const StoreChoice& choice, Duration timeout) {
 
 }  // namespace
 
-// Ends the renewals, which may refer to the System, and reports databases that do not sync.
+// Ends the renewals and audits with the System, and reports databases that can lose saves.
 class SeparateStores::Service : public SystemService {
  public:
   explicit Service(System& /*system*/) {}
   void Use(SeparateStores& stores) { stores_ = &stores; }
 
   void Stop() override {
-    const SeparateStores* const stores = stores_;
+    SeparateStores* const stores = stores_;
     if (stores == nullptr) return;
+    const absl::MutexLock lock(&stores->admission_);
+    stores->StopGuards();
     for (const auto& lease : stores->leases_) lease->StopRenewing();
   }
   void AddMetrics(MetricsSnapshot& snapshot) const override {
     const SeparateStores* const stores = stores_;
     if (stores == nullptr) return;
+    if (stores->Guards().empty()) return;
     snapshot.metrics.push_back(
         {.name = "quern_state_stores_without_sync",
          .kind = MetricKind::kGauge,
          .value = (stores->own_.syncs ? 0.0 : 1.0) + (stores->global_.syncs ? 0.0 : 1.0),
          .help = "State stores in PostgreSQL that had fsync off when this node started."});
+    const auto at_risk =
+        std::ranges::count_if(stores->Guards(), &SeparateGuard::has_only_async_standbys);
+    snapshot.metrics.push_back(
+        {.name = "quern_state_stores_with_async_standbys",
+         .kind = MetricKind::kGauge,
+         .value = static_cast<double>(at_risk),
+         .help = "State stores in PostgreSQL that have standbys, of which none is synchronous."});
   }
 
  private:
@@ -57,15 +78,12 @@ class SeparateStores::Service : public SystemService {
 };
 
 Status SeparateStores::Open(const Plane& own, const Plane& global, bool accepts_loss) {
-  const bool has_datacenters = global.connection != nullptr;
-  if (StateStore* const programs = options_.system.state_store) {
-    if (!programs->seen_by_other_processes()) return absl::OkStatus();
-    return AddLease({.store = *programs,
-                     .name = "the program's state store",
-                     .node = options_.node,
-                     .plane = EpochsOf(has_datacenters ? global : own, has_datacenters)});
-  }
-  if (has_datacenters) {
+  own_plane_ = own;
+  global_plane_ = global;
+  accepts_loss_ = accepts_loss;
+  if (StateStore* const programs = options_.system.state_store)
+    return AddProgramsStore("", *programs);
+  if (global.connection != nullptr) {
     if (Status opened = OpenFor(global, /*is_global=*/true, accepts_loss); !opened.ok())
       return opened;
   }
@@ -95,12 +113,122 @@ Status SeparateStores::OpenFor(const Plane& plane, bool is_global, bool accepts_
     logger_.Log(LogLevel::kWarn, database.name + " can lose acknowledged saves in a power failure",
                 {{"advice", "Set fsync = on in postgresql.conf."}});
   }
-  const auto confirm = [choice, &database](uint64_t store_id, bool may_have_members) {
+  StateStore& store = database.catalog->store();
+  const char* const name =
+      is_global ? cluster::internal::kGlobalDatabase : cluster::internal::kOwnDatabase;
+  const StatusOr<std::shared_ptr<SeparateGuard>> guard =
+      NewGuard(store, name, /*is_programs=*/false);
+  if (!guard.ok()) return guard.status();
+  // The confirmation removes the note of an import. A store that it refuses must get no report of a loss.
+  const auto confirm = [choice, &database, guard](uint64_t store_id, bool may_have_members) {
+    if (Status noticed = (*guard)->NoticeRestore(); !noticed.ok()) return noticed;
     return choice.ConfirmDatabase(*database.catalog, store_id, may_have_members);
   };
-  return AddLease(
-      {database.catalog->store(), database.name, options_.node, EpochsOf(plane, is_global), confirm,
-       is_global ? cluster::internal::kGlobalDatabase : cluster::internal::kOwnDatabase});
+  const Status leased =
+      AddLease({store, database.name, options_.node, EpochsOf(plane, is_global), confirm, name});
+  return leased.ok() ? AddGuard(store, *guard) : leased;
+}
+
+Status SeparateStores::AddStateFile(StateStore& store) {
+  if (!IsStateFile(store)) return absl::OkStatus();
+  const auto guard = NewGuard(store, cluster::internal::kOwnDatabase, /*is_programs=*/false);
+  return guard.ok() ? AddGuard(store, *guard) : guard.status();
+}
+
+// Each kind has a lease of its own, so that clusters with different kinds may share a store.
+Status SeparateStores::AddProgramsStore(const std::string& kind, StateStore& store) {
+  if (store.seen_by_other_processes()) {
+    const bool is_global = global_plane_.connection != nullptr;
+    StoreLease::Options lease{.store = store,
+                              .name = "the program's state store",
+                              .node = options_.node,
+                              .plane = EpochsOf(is_global ? global_plane_ : own_plane_, is_global)};
+    if (!kind.empty()) {
+      lease.name = "the state store of the kind " + kind;
+      lease.key = kImpossibleKeyPrefix + (lease.key + "." + kind);
+    }
+    if (Status leased = AddLease(std::move(lease)); !leased.ok()) return leased;
+  } else if (!IsStateFile(store)) {
+    return absl::OkStatus();
+  }
+  if (FrontOf(&store) != &store) return absl::OkStatus();
+  const std::string name = kind.empty() ? cluster::internal::kOwnDatabase
+                                        : std::string(cluster::internal::kKindStorePrefix) + kind;
+  const auto guard = NewGuard(store, name, /*is_programs=*/true);
+  return guard.ok() ? AddGuard(store, *guard) : guard.status();
+}
+
+StatusOr<StateStore*> SeparateStores::AdmitKindStore(const std::string& kind, StateStore& store) {
+  if (&store == options_.system.state_store) return FrontOf(&store);
+  const Status added = Offload([&] {
+    const absl::MutexLock lock(&admission_);
+    return AddProgramsStore(kind, store);
+  });
+  if (!added.ok()) return added;
+  return FrontOf(&store);
+}
+
+StatusOr<std::shared_ptr<SeparateGuard>> SeparateStores::NewGuard(StateStore& store,
+                                                                  const std::string& name,
+                                                                  bool is_programs) const {
+  const bool is_global = name == cluster::internal::kGlobalDatabase;
+  const Plane& plane = is_global ? global_plane_ : own_plane_;
+  const std::string prefix = cluster::EscapeKeyToken(options_.cluster);
+  const bool is_whole = is_global || options_.datacenter.empty();
+  const std::string place =
+      is_whole ? prefix : prefix + "." + cluster::EscapeKeyToken(options_.datacenter);
+  const Duration every = std::clamp(options_.lease / 4, kIdleAuditPauseMin, kIdleAuditPauseMax);
+  auto witnesses = StoreWitnesses::Open(
+      {.path = options_.data.empty() ? "" : options_.data + "/" + name + "." + place + ".mark",
+       .plane = plane.is_embedded || IsStateFile(store) ? nullptr : plane.connection,
+       .key = prefix + ".store_marks." + cluster::EscapeKeyToken(name),
+       .timeout = options_.join_timeout,
+       .read_every = every,
+       .logger = logger_});
+  if (!witnesses.ok()) return witnesses.status();
+  return std::make_shared<SeparateGuard>(SeparateGuard::Options{.store = store,
+                                                                .name = name,
+                                                                .is_programs = is_programs,
+                                                                .accepts_losses = accepts_loss_,
+                                                                .audit_every = every,
+                                                                .logger = logger_},
+                                         *std::move(witnesses));
+}
+
+Status SeparateStores::AddGuard(StateStore& store, const std::shared_ptr<SeparateGuard>& guard) {
+  if (Status begun = guard->Begin(options_.join_timeout); !begun.ok()) return begun;
+  if (system_ != nullptr) system_->Service<cluster::internal::StoreGuards>().Add(guard);
+  const absl::MutexLock lock(&mutex_);
+  guarded_[&store] = {guard, GuardStore(store, guard)};
+  return absl::OkStatus();
+}
+
+StateStore* SeparateStores::FrontOf(StateStore* store) const {
+  const absl::MutexLock lock(&mutex_);
+  const auto found = guarded_.find(store);
+  return found == guarded_.end() ? store : found->second.front.get();
+}
+
+StateCatalog* SeparateStores::FrontOf(StateCatalog* catalog) const {
+  if (catalog == nullptr) return nullptr;
+  StateStore* const front = FrontOf(&catalog->store());
+  return front == &catalog->store() ? catalog : dynamic_cast<StateCatalog*>(front);
+}
+
+std::shared_ptr<cluster::StoreGuard> SeparateStores::global_guard() const {
+  const absl::MutexLock lock(&mutex_);
+  return global_.catalog == nullptr ? nullptr : guarded_.at(&global_.catalog->store()).guard;
+}
+
+std::vector<std::shared_ptr<SeparateGuard>> SeparateStores::Guards() const {
+  std::vector<std::shared_ptr<SeparateGuard>> guards;
+  const absl::MutexLock lock(&mutex_);
+  for (const auto& [store, guarded] : guarded_) guards.push_back(guarded.guard);
+  return guards;
+}
+
+void SeparateStores::StopGuards() const {
+  for (const auto& guard : Guards()) guard->Stop();
 }
 
 StoreChoice SeparateStores::ChoiceFor(const Plane& plane, bool is_global) const {
@@ -130,27 +258,35 @@ PlaneEpochs::Options SeparateStores::EpochsOf(const Plane& plane, bool is_global
 }
 
 Status SeparateStores::AddLease(StoreLease::Options options) {
+  options.raises_epochs = !is_serving_;
+  if (options.raises_epochs) options.silent_planes = &silent_planes_;
   StatusOr<std::unique_ptr<StoreLease>> lease =
       StoreLease::Acquire(std::move(options), options_.join_timeout);
   if (!lease.ok()) return lease.status();
   leases_.push_back(*std::move(lease));
+  if (system_ != nullptr) Renew(*leases_.back());
   return absl::OkStatus();
 }
 
 void SeparateStores::Attach(System& system) {
-  if (leases_.empty()) return;
+  system_ = &system;
   system.Service<Service>().Use(*this);
-  const auto on_lost = [this, &system](const Status& why) {
+  for (const auto& guard : Guards()) system.Service<cluster::internal::StoreGuards>().Add(guard);
+  for (const auto& lease : leases_) Renew(*lease);
+  SetKindStoreHook(system, std::bind_front(&SeparateStores::AdmitKindStore, this));
+}
+
+void SeparateStores::Renew(StoreLease& lease) {
+  const auto on_lost = [this](const Status& why) {
     logger_.Log(LogLevel::kError, "this node stops, because it has lost its state store",
                 {{"why", why}});
     {
       const absl::MutexLock lock(&mutex_);
       loss_.Update(why);
     }
-    system.RequestStop();
+    system_->RequestStop();
   };
-  auto& guards = system.Service<cluster::internal::StoreGuards>();
-  for (const auto& lease : leases_) lease->Renew(guards, on_lost);
+  lease.Renew(system_->Service<cluster::internal::StoreGuards>(), on_lost);
 }
 
 Status SeparateStores::loss() const {

@@ -1,12 +1,15 @@
-// The state stores of a node that are no part of a control plane: the databases that its options name, or
-// the store of its program. It opens them, and keeps their leases.
+// The state stores of a node that are no part of a control plane: the databases that its options name, its
+// state file, and the stores of its program and of single kinds. It keeps their leases and their guards.
 //
 // For a single thread. It must outlive the System, and the control planes must outlive it.
 
 #ifndef QUERN_NODE_SRC_STATE_STORE_SEPARATE_STORES_H_
 #define QUERN_NODE_SRC_STATE_STORE_SEPARATE_STORES_H_
 
+#include <atomic>
+#include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,6 +18,7 @@
 
 #include "quern/cluster_node.h"
 #include "state_store/database.h"
+#include "state_store/separate_guard.h"
 #include "state_store/store_choice.h"
 #include "state_store/store_lease.h"
 
@@ -30,13 +34,27 @@ class SeparateStores {
   // The references must outlive it.
   SeparateStores(const ClusterNodeOptions& options, Logger& logger)
       : options_(options), logger_(logger) {}
+  ~SeparateStores() { StopGuards(); }
+  SeparateStores(const SeparateStores&) = delete;
+  SeparateStores& operator=(const SeparateStores&) = delete;
 
   // Also refuses options that would hide state, with FAILED_PRECONDITION. `accepts_loss` is an operator's
   // decision to start without it. Blocks the thread.
   Status Open(const Plane& own, const Plane& global, bool accepts_loss);
 
-  // Renews the leases until `system` stops, and stops it if a store is lost.
+  // Guards the store of an embedded control plane, if that is a file. Blocks the thread.
+  Status AddStateFile(StateStore& store);
+
+  // Return what grains must use in place of a store: its front, or the argument if that has no guard. Thread-safe.
+  StateStore* FrontOf(StateStore* store) const;
+  StateCatalog* FrontOf(StateCatalog* catalog) const;
+  // Returns null without a global database.
+  std::shared_ptr<cluster::StoreGuard> global_guard() const;
+
+  // Renews the leases until `system` stops, and stops it if a store is lost. Admits the stores of its kinds.
   void Attach(System& system);
+  // Notes that the node begins to serve.
+  void OnJoining() { is_serving_ = true; }
 
   const StateDatabase& own() const { return own_; }  // without a catalog if no option names one
   const StateDatabase& global() const { return global_; }
@@ -47,18 +65,42 @@ class SeparateStores {
  private:
   class Service;
 
+  struct Guarded {
+    std::shared_ptr<SeparateGuard> guard;  // shared with the calls of the front
+    std::unique_ptr<StateStore> front;
+  };
+
   Status OpenFor(const Plane& plane, bool is_global, bool accepts_loss);
   StoreChoice ChoiceFor(const Plane& plane, bool is_global) const;
   PlaneEpochs::Options EpochsOf(const Plane& plane, bool is_global) const;
   Status AddLease(StoreLease::Options options);
+  void Renew(StoreLease& lease);
+
+  // `kind` is empty for the store of the whole program.
+  Status AddProgramsStore(const std::string& kind, StateStore& store);
+  StatusOr<StateStore*> AdmitKindStore(const std::string& kind, StateStore& store);
+  StatusOr<std::shared_ptr<SeparateGuard>> NewGuard(StateStore& store, const std::string& name,
+                                                    bool is_programs) const;
+  Status AddGuard(StateStore& store, const std::shared_ptr<SeparateGuard>& guard);
+  std::vector<std::shared_ptr<SeparateGuard>> Guards() const;
+  void StopGuards() const;
 
   const ClusterNodeOptions& options_;
   Logger& logger_;
+  Plane own_plane_;
+  Plane global_plane_;
+  bool accepts_loss_ = false;
+  System* system_ = nullptr;
+  std::atomic<bool> is_serving_ = false;
+  // Any thread may host a kind. After Attach(), this guards leases_ and silent_planes_.
+  absl::Mutex admission_;
+  std::set<uint64_t> silent_planes_;
   mutable absl::Mutex mutex_;
   Status loss_ ABSL_GUARDED_BY(mutex_);
   StateDatabase own_;
   StateDatabase global_;
   std::vector<std::unique_ptr<StoreLease>> leases_;
+  std::map<const StateStore*, Guarded> guarded_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quern::internal

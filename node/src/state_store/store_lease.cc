@@ -20,6 +20,7 @@ constexpr int kRenewalsPerLease = 4;
 constexpr int kRetriesPerLease = 16;  // after the claim of another node has come between
 constexpr Duration kStepPauseMin = std::chrono::milliseconds(1);
 constexpr Duration kStepPauseMax = std::chrono::milliseconds(250);
+constexpr Duration kLeaseCallTimeout = std::chrono::seconds(5);  // a slow store is no failing one
 
 uint64_t NewStoreId() { return std::max<uint64_t>(SystemRandom().Next(), 1); }
 
@@ -53,16 +54,19 @@ StatusOr<std::unique_ptr<StoreLease>> StoreLease::Acquire(Options options, Durat
 }
 
 StoreLease::StoreLease(Options options, std::unique_ptr<remoting::AsioIo> thread)
-    : options_(std::move(options)), thread_(std::move(thread)) {}
+    : options_(std::move(options)), thread_(std::move(thread)), timeout_(kLeaseCallTimeout) {}
 
 StoreLease::~StoreLease() {
   StopRenewing();
   if (own_.id == 0) return;
+  timeout_ = options_.plane.timeout;
   const StatusOr<Claimed> claimed = Claim();
-  if (!claimed.ok() || !claimed->user.has_value() || claimed->user->plane.id != own_.id) return;
+  if (!claimed.ok()) return;
+  const StoreUser user = claimed->user.value_or(StoreUser());
+  if (user.plane.id != 0 && user.plane.id != own_.id) return;
   const StatusOr<PlaneEpochs::Sight> plane = epochs_.Read();
   if (!plane.ok() || plane->may_have_members || plane->mark.id != own_.id) return;
-  own_.view_version = std::max(claimed->user->plane.view_version, plane->mark.view_version);
+  own_.view_version = std::max(user.plane.view_version, plane->mark.view_version);
   SaveOwn(claimed->claim, /*released=*/true).IgnoreError();  // the record expires otherwise
 }
 
@@ -79,7 +83,7 @@ StatusOr<bool> StoreLease::TryToAcquire() {
   const StatusOr<PlaneEpochs::Sight> plane = epochs_.Read();
   if (absl::IsAborted(plane.status())) return step(epochs_.RaiseAbove({}), false);
   if (!plane.ok()) return plane.status();
-  const Verdict verdict = watch_.Judge(user, plane->mark, SystemClock().Now());
+  const Verdict verdict = JudgeAtStart(user, plane->mark);
   if (verdict == Verdict::kTaken) return TakenBy(user);
   if (verdict == Verdict::kWait) {
     if (!std::exchange(has_logged_wait_, true)) {
@@ -98,7 +102,7 @@ StatusOr<bool> StoreLease::TryToAcquire() {
       return confirmed;
   }
   const bool is_above = user.plane.id == 0 || plane->mark.number > user.plane.number;
-  if (verdict == Verdict::kFree && (plane->mark.id == 0 || !is_above)) {
+  if (verdict == Verdict::kFree && options_.raises_epochs && (plane->mark.id == 0 || !is_above)) {
     return step(epochs_.RaiseAbove(user.plane), false);
   }
   store_id_ = user.store_id;
@@ -109,6 +113,14 @@ StatusOr<bool> StoreLease::TryToAcquire() {
     return true;
   own_ = {};
   return step(saved, true);
+}
+
+Verdict StoreLease::JudgeAtStart(const StoreUser& user, const PlaneMark& plane) {
+  const Verdict verdict = watch_.Judge(user, plane, SystemClock().Now());
+  std::set<uint64_t>* const silent = options_.silent_planes;
+  if (silent == nullptr || user.released || user.plane.id == plane.id) return verdict;
+  if (verdict == Verdict::kFree) silent->insert(user.plane.id);
+  return verdict == Verdict::kWait && silent->contains(user.plane.id) ? Verdict::kFree : verdict;
 }
 
 void StoreLease::Renew(cluster::internal::StoreGuards& guards,
@@ -143,11 +155,16 @@ Status StoreLease::RenewOnce() {
   const StatusOr<Claimed> claimed = Claim();
   if (!claimed.ok()) return claimed.status();
   const StoreUser user = claimed->user.value_or(StoreUser());
-  if (options_.confirm != nullptr && user.store_id != store_id_) {
+  if (options_.confirm == nullptr) store_id_ = user.store_id != 0 ? user.store_id : NewStoreId();
+  const bool is_unknown = options_.confirm != nullptr && user.store_id != store_id_;
+  if (is_unknown && user.plane.id != 0) {
     return absl::FailedPreconditionError(
-        options_.name + " has been emptied or replaced: restore it, then start the nodes again");
+        options_.name + " has been replaced: restore it, then start the nodes again");
   }
-  store_id_ = user.store_id != 0 ? user.store_id : NewStoreId();
+  // The guard reports an emptied database. Older nodes have none, and must see that the record is missing.
+  const Time now = SystemClock().Now();
+  empty_since_ = is_unknown ? std::min(empty_since_, now) : kNever;
+  if (is_unknown && now - empty_since_ < options_.plane.lease / 2) return absl::OkStatus();
   const StatusOr<PlaneEpochs::Sight> plane = epochs_.Read();
   if (plane.ok() && plane->mark.id != 0) {
     const Verdict verdict = watch_.Judge(user, plane->mark, SystemClock().Now());
@@ -173,9 +190,9 @@ Status StoreLease::RenewOnce() {
 
 // A store has no plain read. The claim may make a renewal of another node fail, which is repeated.
 StatusOr<StoreLease::Claimed> StoreLease::Claim() {
-  const Duration timeout = options_.plane.timeout;
+  const Duration timeout = timeout_;
   const auto claimed = BlockFor<ClaimedState>(timeout, [&](auto done) {
-    options_.store.Claim({kStoreKind, kStoreUserKey}, Epoch{.counter = 1}, timeout, done);
+    options_.store.Claim({kStoreKind, options_.key}, Epoch{.counter = 1}, timeout, done);
   });
   store_has_failed_ = !claimed.ok() && !absl::IsAborted(claimed.status());
   if (store_has_failed_) watch_.OnStoreFailed();
@@ -191,7 +208,7 @@ Status StoreLease::Save(const StateClaim& claim, StoreUser user) const {
   user.renewal = SystemRandom().Next();
   StateSnapshot snapshot{.data = {}, .schema_version = 1, .marks = {}};
   Codec<StoreUser>::Encode(user, &snapshot.data);
-  const Duration timeout = options_.plane.timeout;
+  const Duration timeout = timeout_;
   return BlockFor<StateClaim>(
              timeout, [&](auto done) { options_.store.Save(claim, snapshot, timeout, done); })
       .status();

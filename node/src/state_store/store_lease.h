@@ -10,11 +10,13 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "quern/cluster/internal/store_guards.h"
 #include "quern/datacenter/internal/plane_epochs.h"
 #include "quern/remoting/asio_io.h"
+#include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/state_store.h"
 #include "state_store/store_user.h"
 
@@ -31,6 +33,10 @@ class StoreLease {
     // own, which may be unavailable at the start, and may lose the record.
     std::function<Status(uint64_t store_id, bool may_have_members)> confirm = nullptr;
     std::string setting = {};  // that names the store, if it is a database
+    std::string key = std::string(kStoreUserKey);
+    bool raises_epochs = true;  // false once the node serves, because that would end all grains
+    // The control planes that the leases of this start have outwaited, so that each costs only one wait.
+    std::set<uint64_t>* silent_planes = nullptr;
   };
 
   // Returns when the cluster may use the store. That takes a lease if its former user has crashed.
@@ -43,7 +49,7 @@ class StoreLease {
   StoreLease(const StoreLease&) = delete;
   StoreLease& operator=(const StoreLease&) = delete;
 
-  // Renews until StopRenewing(). `on_lost` is called once if the store is emptied, or adopted by another cluster.
+  // Renews until StopRenewing(). `on_lost` is called once if the store is replaced, or adopted by another cluster.
   // `guards` learn whether a database fails all renewals.
   void Renew(cluster::internal::StoreGuards& guards, std::function<void(const Status&)> on_lost);
   void StopRenewing() { thread_->Stop(); }
@@ -58,6 +64,7 @@ class StoreLease {
 
   // Returns true once the record names this cluster, and false if another step is needed.
   StatusOr<bool> TryToAcquire();
+  StoreUserWatch::Verdict JudgeAtStart(const StoreUser& user, const PlaneMark& plane);
   // Returns FAILED_PRECONDITION if the store is lost.
   Status RenewOnce();
   void RenewLater(int per_lease);
@@ -72,10 +79,12 @@ class StoreLease {
   const std::unique_ptr<remoting::AsioIo> thread_;
   const PlaneEpochs epochs_{options_.plane, *thread_};
   StoreUserWatch watch_;
+  Duration timeout_;  // of a call of the store
   uint64_t store_id_ = 0;
   PlaneMark own_;  // as it was read last; without an id, the store is not acquired
   bool store_has_failed_ = false;
   Time failing_since_ = kNever;
+  Time empty_since_ = kNever;
   bool has_logged_wait_ = false;
   cluster::internal::StoreGuards* guards_ = nullptr;
   std::function<void(const Status&)> on_lost_;

@@ -22,6 +22,7 @@ quern_cc_library(
     src/moment.cc
     src/patch.cc
     src/patch_bases.cc
+    src/postgres_probe.cc
     src/postgres_rows.cc
     src/postgres_state_store.cc
     src/postgres_transaction.cc

@@ -97,6 +97,12 @@ Status GrainHost::Host(const GrainType& type, GrainOptions options) {
   StateStore* own_store = kind->options.state_store;
   kind->state_store = own_store != nullptr ? own_store : services_.options().state_store;
   if (Status able = kind->CheckStore(); !able.ok()) return able;
+  if (own_store != nullptr && kind->options.stateless_workers == 0) {
+    const StatusOr<StateStore*> admitted =
+        services_.grain_kinds().AdmitStore(kind->kind, *own_store);
+    if (!admitted.ok()) return admitted.status();
+    kind->state_store = *admitted;
+  }
   StateStore* const used = kind->options.stateless_workers == 0 ? kind->state_store : nullptr;
   kind->pacers = &services_.grain_kinds().PacersOf(kind->state_store, services_);
   Status added = services_.grain_kinds().Add(std::move(kind));

@@ -99,6 +99,19 @@ Status GrainKinds::Add(std::unique_ptr<GrainKind> kind) {
   return absl::OkStatus();
 }
 
+void GrainKinds::SetStoreHook(KindStoreHook hook) {
+  absl::MutexLock lock(&mutex_);
+  store_hook_ = std::move(hook);
+}
+
+StatusOr<StateStore*> GrainKinds::AdmitStore(const std::string& kind, StateStore& store) const {
+  absl::ReleasableMutexLock lock(&mutex_);
+  if (store_hook_ == nullptr || kinds_.contains(kind)) return &store;  // Add() refuses the latter
+  const KindStoreHook hook = store_hook_;
+  lock.Release();
+  return hook(kind, store);
+}
+
 StorePacers& GrainKinds::PacersOf(StateStore* store, Environment& environment) {
   absl::MutexLock lock(&mutex_);
   return pacers_.try_emplace(store, environment).first->second;

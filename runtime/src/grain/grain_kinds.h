@@ -21,6 +21,7 @@
 #include "metrics/call_counts.h"
 #include "quern/runtime/grain.h"
 #include "quern/runtime/internal/envelope.h"
+#include "quern/runtime/internal/store_front.h"
 #include "quern/runtime/state_store.h"
 #include "quern/runtime/status.h"
 
@@ -84,6 +85,9 @@ class GrainKinds {
   //   ALREADY_EXISTS  the kind is already hosted
   //   INVALID_ARGUMENT  its require_keys cannot hold
   Status Add(std::unique_ptr<GrainKind> kind);
+  void SetStoreHook(KindStoreHook hook);
+  // Returns what the hook makes of the own store of a kind. Unlike the others, it may suspend.
+  StatusOr<StateStore*> AdmitStore(const std::string& kind, StateStore& store) const;
   // Returns the pacers that the kinds of a store share. They live as long as this object.
   StorePacers& PacersOf(StateStore* store, Environment& environment);
   // Calls StorePacer::Stop() for all stores.
@@ -103,6 +107,7 @@ class GrainKinds {
   std::map<std::string, std::unique_ptr<GrainKind>, std::less<>> kinds_ ABSL_GUARDED_BY(mutex_);
   std::map<StateStore*, std::shared_ptr<StoreRun>> store_runs_ ABSL_GUARDED_BY(mutex_);
   std::map<StateStore*, StorePacers> pacers_ ABSL_GUARDED_BY(mutex_);
+  KindStoreHook store_hook_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quern::internal

@@ -17,6 +17,8 @@
 #include "quern/runtime/internal/row_archive.h"
 #include "quern/runtime/internal/row_store.h"
 #include "quern/runtime/internal/state_row.h"
+#include "quern/runtime/internal/store_audit.h"
+#include "quern/runtime/memory_state_catalog.h"
 #include "state/export_format.h"
 
 namespace quern {
@@ -114,8 +116,14 @@ class StateWriter {
   StatusOr<ImportedStates> FinishImport(const Status& source) {
     StatusOr<ImportedStates> imported = Finish(source);
     auto* const target = dynamic_cast<internal::RestoreTarget*>(&to_);
-    if (!imported.ok() || target == nullptr || !options_.kind.empty()) return imported;
+    const bool is_in_memory = dynamic_cast<MemoryStateCatalog*>(&to_) != nullptr;
+    if (!imported.ok() || is_in_memory || !options_.kind.empty()) return imported;
     if (imported->written + imported->kept == 0) return imported;
+    if (target == nullptr) {
+      // A store of a program's own may refuse the note, and then has no audit either.
+      internal::MarkAsRestored(to_.store(), options_.timeout).IgnoreError();
+      return imported;
+    }
     const Status restored = target->OnRestored(options_.timeout);
     return restored.ok() ? imported : restored;
   }

@@ -10,6 +10,7 @@
 #include "quern/runtime/internal/await_call.h"
 #include "quern/runtime/internal/runtime_waits.h"
 #include "quern/runtime/internal/start_thread.h"
+#include "quern/runtime/internal/store_front.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/log_levels.h"
 #include "quern/runtime/logger.h"
@@ -180,6 +181,10 @@ bool internal::AwaitCallIn(System& system, Time deadline,
 
 StateStore& internal::StateStoreOf(const System& system) {
   return *system.core()->options().state_store;
+}
+
+void internal::SetKindStoreHook(System& system, KindStoreHook hook) {
+  system.core()->grain_kinds().SetStoreHook(std::move(hook));
 }
 
 void internal::DecodeFor(const System& system, absl::FunctionRef<void()> decode) {

@@ -9,7 +9,6 @@
 #include "quern/runtime/internal/state_row.h"
 
 namespace quern::postgres {
-namespace {
 
 Epoch DecodeEpoch(std::string_view bytes) {
   uint64_t parts[4] = {};
@@ -18,6 +17,8 @@ Epoch DecodeEpoch(std::string_view bytes) {
   }
   return {parts[0], parts[1], parts[2], parts[3]};
 }
+
+namespace {
 
 // The revision must rise, and should not be used again after the database has gone back in time.
 uint64_t RevisionAfter(const Call& write) {

@@ -36,6 +36,8 @@ inline uint64_t NanosOf(const StoredEvent& event) { return NanosOf(event.time); 
 // Returns the result of each call, from the rows of a committed batch.
 std::vector<StatusOr<Row>> DecodeBatch(const Calls& calls, const Rows& rows);
 
+Epoch DecodeEpoch(std::string_view bytes);
+
 // Reads the epoch, schema version, marks and data, which begin at `column`.
 //   DATA_LOSS  Another program has changed the row.
 StatusOr<StoredState> DecodeState(GrainId id, const Rows& rows, int row, int column);

@@ -6,15 +6,16 @@
 #include <functional>
 #include <vector>
 
+#include "postgres_probe.h"
 #include "quern/runtime/internal/row_store.h"
 #include "sender.h"
 
 namespace quern::postgres {
 
-class PostgresRows final : public internal::RowStore {
+class PostgresRows final : public internal::RowStore, public PostgresProbe {
  public:
   // `database` must outlive this object, and its senders must end first.
-  explicit PostgresRows(Database& database) : database_(database) {}
+  explicit PostgresRows(Database& database) : PostgresProbe(database), database_(database) {}
 
   void ReadRows(const StateClaim& claim, internal::RowRange range, Duration timeout,
                 std::function<void(StatusOr<internal::RowPage>)> done) override;

@@ -25,9 +25,11 @@ namespace quern::cluster::internal {
 // The names of the guards, which are those of the settings that name their planes.
 inline constexpr char kOwnStore[] = "control_plane";
 inline constexpr char kGlobalStore[] = "global_control_plane";
-// Likewise for databases, which have no guard.
+// Likewise for databases. The first also names SQLite, and the store of a program.
 inline constexpr char kOwnDatabase[] = "state_store";
 inline constexpr char kGlobalDatabase[] = "global_state_store";
+// The store of a kind has the name of the first kind that uses it, after this.
+inline constexpr std::string_view kKindStorePrefix = "kind.";
 
 class StoreGuards : public SystemService {
  public:
@@ -76,7 +78,12 @@ class StoreGuards : public SystemService {
     absl::ReleasableMutexLock lock(&mutex_);
     std::map<std::string, StoreHealth> all = databases_;
     lock.Release();
-    for (const auto& guard : All()) all[std::string(guard->name())] = guard->health();
+    for (const auto& guard : All()) {
+      StoreHealth reported = guard->health();
+      StoreHealth& health = all[guard->name()];
+      health.loss = std::move(reported.loss);
+      if (health.failure.empty()) health.failure = std::move(reported.failure);
+    }
     return all;
   }
 

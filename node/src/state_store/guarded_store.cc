@@ -1,0 +1,130 @@
+#include "state_store/guarded_store.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "quern/cluster/internal/store_loss_texts.h"
+#include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/state_row.h"
+#include "quern/runtime/internal/store_front.h"
+#include "quern/runtime/state_catalog.h"
+
+namespace quern::internal {
+namespace {
+
+class GuardedStore : public StateStore {
+ public:
+  using Claimed = std::function<void(StatusOr<ClaimedState>)>;
+  using Saved = std::function<void(StatusOr<StateClaim>)>;
+
+  GuardedStore(StateStore& store, std::shared_ptr<SeparateGuard> guard,
+               bool replaces_lost_records = false)
+      : store_(store), guard_(std::move(guard)), replaces_lost_records_(replaces_lost_records) {}
+
+  void Claim(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done) override {
+    if (id.kind == kStoreKind) return store_.Claim(id, epoch, timeout, std::move(done));
+    if (!replaces_lost_records_) done = UnlessLost(timeout, std::move(done));
+    if (!guard_->audit().HasUncheckedWrite(id))
+      return store_.Claim(id, epoch, timeout, std::move(done));
+    const Time deadline = TimeAfter(SystemClock().Now(), timeout);
+    guard_->Flush(timeout, [&store = store_, id, epoch, deadline, done](const Status& checked) {
+      checked.ok() ? store.Claim(id, epoch, Until(deadline), done) : done(checked);
+    });
+  }
+  void Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
+            Saved done) override {
+    store_.Save(claim, std::move(snapshot), timeout, Noted(claim, std::move(done)));
+  }
+  void Clear(const StateClaim& claim, Duration timeout, Saved done) override {
+    store_.Clear(claim, timeout, Noted(claim, std::move(done)));
+  }
+  void Retire(const StateClaim& claim) override {
+    guard_->audit().NoteRetirement(claim.id);
+    store_.Retire(claim);
+  }
+
+  void BeginRun(Duration timeout, std::function<void(StatusOr<uint64_t>)> done) override {
+    store_.BeginRun(timeout, std::move(done));
+  }
+  uint64_t refused_writes() const override { return store_.refused_writes(); }
+  bool seen_by_other_processes() const override { return store_.seen_by_other_processes(); }
+  HistoryStore* history() override { return store_.history(); }
+  RowStore* row_store() override { return store_.row_store(); }
+
+ private:
+  static Duration Until(Time deadline) {
+    return std::max(deadline - SystemClock().Now(), Duration(1));
+  }
+
+  Claimed UnlessLost(Duration timeout, Claimed done) const {
+    return [guard = guard_, began = SystemClock().Now(), timeout,
+            done = std::move(done)](StatusOr<ClaimedState> state) {
+      if (!state.ok() || state->exists || guard->Vouches(began)) return done(std::move(state));
+      guard->Verify(Until(TimeAfter(began, timeout)), [state, done](const Status& verdict) {
+        if (verdict.ok()) return done(state);
+        done(Reworded(verdict, "claim " + state->claim.id.ToString() +
+                                   ": the grain has no state: " + std::string(verdict.message())));
+      });
+    };
+  }
+
+  // A store cannot tell a record that has gone back from one that a newer owner has.
+  Saved Noted(const StateClaim& claim, Saved done) const {
+    return [guard = guard_, revision = claim.revision,
+            done = std::move(done)](StatusOr<StateClaim> written) {
+      if (written.ok()) {
+        guard->audit().NoteWrite(*written);
+        guard->NoteWrite(cluster::CasOutcome::kApplied, /*creates=*/false);
+      } else if (absl::IsAborted(written.status())) {
+        guard->NoteVanished(revision);
+        written = WithLoss(written.status(), guard->health().loss);
+      }
+      done(std::move(written));
+    };
+  }
+
+  static Status WithLoss(const Status& refusal, const std::string& loss) {
+    if (loss.empty()) return refusal;
+    return Reworded(refusal, std::string(refusal.message()) + "; " +
+                                 std::string(cluster::internal::LossRefusal(loss).message()));
+  }
+
+  StateStore& store_;
+  const std::shared_ptr<SeparateGuard> guard_;
+  const bool replaces_lost_records_;
+};
+
+class GuardedCatalog final : public GuardedStore, public StateCatalog, public StoreFront {
+ public:
+  GuardedCatalog(StateStore& states, StateCatalog& catalog,
+                 const std::shared_ptr<SeparateGuard>& guard)
+      : GuardedStore(states, guard),
+        catalog_(catalog),
+        copies_(states, guard, /*replaces_lost_records=*/true) {}
+
+  StateStore& store() override { return *this; }
+  StateStore& copies() override { return copies_; }
+  void Find(const GrainId& id, Duration timeout,
+            std::function<void(StatusOr<StoredState>)> done) override {
+    catalog_.Find(id, timeout, std::move(done));
+  }
+  Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override {
+    return catalog_.ForEach(kind, timeout, visit);
+  }
+
+ private:
+  StateCatalog& catalog_;
+  GuardedStore copies_;
+};
+
+}  // namespace
+
+std::unique_ptr<StateStore> GuardStore(StateStore& store, std::shared_ptr<SeparateGuard> guard) {
+  if (auto* const catalog = dynamic_cast<StateCatalog*>(&store)) {
+    return std::make_unique<GuardedCatalog>(store, *catalog, guard);
+  }
+  return std::make_unique<GuardedStore>(store, std::move(guard));
+}
+
+}  // namespace quern::internal

@@ -1,0 +1,276 @@
+#include "state_store/separate_guard.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <utility>
+
+#include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/internal/store_loss_texts.h"
+#include "quern/runtime/internal/start_thread.h"
+#include "quern/support/backoff.h"
+
+namespace quern::internal {
+namespace {
+
+// The pause between two audits while the node writes. Without a probe, only the pulse protects a write.
+constexpr Duration kBusyAuditPause = std::chrono::milliseconds(200);
+constexpr Duration kBusyAuditPauseWithoutProbe = std::chrono::milliseconds(20);
+// Another node depends on this one for writes that are later than its own last pulse.
+constexpr Duration kWatchfulAuditPause = std::chrono::seconds(1);
+constexpr Duration kIdentityReadEvery = std::chrono::seconds(1);
+constexpr Duration kVouchesFor = std::chrono::milliseconds(250);
+// On a slow store, those two times grow to that of so many audits.
+constexpr int kSlowAudits = 8;
+constexpr Duration kAuditRetryMin = std::chrono::milliseconds(2);
+constexpr Duration kAuditRetryMax = std::chrono::milliseconds(100);
+constexpr Duration kAuditTimeoutMin = std::chrono::seconds(5);
+constexpr Duration kAuditTimeoutMax = std::chrono::seconds(30);
+constexpr Duration kLastAuditTime = std::chrono::seconds(1);
+
+Status GuardStopped() { return absl::CancelledError("the store was closed"); }
+
+cluster::StoreGuard::Accepted WithoutText(cluster::StoreGuard::Done done) {
+  return [done = std::move(done)](const StatusOr<std::string>& end) { done(end.status()); };
+}
+
+}  // namespace
+
+SeparateGuard::SeparateGuard(Options options, std::unique_ptr<StoreWitnesses> witnesses)
+    : options_(std::move(options)),
+      audit_(options_.store, dynamic_cast<StateCatalog*>(&options_.store),
+             [this] { return KeepsWaiting(); }),
+      witnesses_(std::move(witnesses)) {}
+
+Status SeparateGuard::NoticeRestore() {
+  const StatusOr<bool> is_restored = audit_.IsNewlyRestored(kAuditTimeoutMin);
+  return is_restored.value_or(false) ? Audit() : is_restored.status();
+}
+
+// A file on a full disk does not prevent the start either.
+Status SeparateGuard::Begin(Duration timeout) {
+  const Time deadline = TimeAfter(SystemClock().Now(), timeout);
+  support::Backoff backoff(kAuditRetryMin, kWatchfulAuditPause);
+  while (!Audit().ok() && !options_.is_programs && is_shared_) {
+    if (SystemClock().Now() >= deadline) {
+      return absl::UnavailableError(cluster::internal::kCannotCheckForLoss +
+                                    std::string(last_error_.message()));
+    }
+    PauseThread(support::Jittered(backoff.Next(), SystemRandom()));
+  }
+  return StartThread("the guard of a state store", thread_, [this] { Serve(); });
+}
+
+void SeparateGuard::Stop() {
+  stop_by_ = SystemClock().Now() + kLastAuditTime;
+  wake_.Signal();
+  if (thread_.joinable()) thread_.join();
+  witnesses_.reset();
+  for (const Waiter& waiter : TakeWaiters([](const Waiter&) { return true; }))
+    waiter.done(GuardStopped());
+}
+
+// ---- Calls
+
+void SeparateGuard::Verify(Duration timeout, Done done) {
+  Wait(Wish::kVerify, timeout, WithoutText(std::move(done)));
+}
+void SeparateGuard::AcceptLoss(Duration timeout, Accepted done) {
+  Wait(Wish::kAccept, timeout, std::move(done));
+}
+void SeparateGuard::AcceptRestore(Duration timeout, Done done) {
+  Wait(Wish::kAccept, timeout, WithoutText(std::move(done)));
+}
+void SeparateGuard::Flush(Duration timeout, Done done) {
+  Wait(Wish::kFlush, timeout, WithoutText(std::move(done)));
+}
+
+void SeparateGuard::NoteWrite(cluster::CasOutcome outcome, bool /*creates*/) {
+  if (outcome == cluster::CasOutcome::kApplied) Raise(has_written_);
+}
+
+void SeparateGuard::NoteVanished(uint64_t /*revision*/) {
+  Raise(is_wanted_);
+  const absl::MutexLock lock(&mutex_);
+  vouches_until_ = Time::min();
+}
+
+cluster::StoreHealth SeparateGuard::health() const {
+  const absl::MutexLock lock(&mutex_);
+  return {.loss = loss_};
+}
+
+bool SeparateGuard::Vouches(Time claim_began) {
+  if (is_unguarded_) return true;
+  if (stop_by_.load() != kNever) return false;
+  const std::optional<uint64_t> connections = Connections();
+  if (!connections.has_value()) return false;
+  if (is_shared_) Raise(is_wanted_);
+  const absl::MutexLock lock(&mutex_);
+  return claim_began < vouches_until_ && connections == audited_connections_;
+}
+
+// A file that only this process has open cannot be exchanged under it.
+std::optional<uint64_t> SeparateGuard::Connections() const {
+  if (!is_shared_) return 0;
+  return probe_ == nullptr ? std::nullopt : probe_->connections_opened();
+}
+
+void SeparateGuard::Raise(std::atomic<bool>& flag) {
+  if (!flag && !flag.exchange(true)) wake_.Signal();
+}
+
+void SeparateGuard::Wait(Wish wish, Duration timeout, Accepted done) {
+  absl::ReleasableMutexLock lock(&mutex_);
+  if (stop_by_.load() != kNever) {
+    lock.Release();
+    return done(GuardStopped());
+  }
+  waiters_.push_back({wish, TimeAfter(SystemClock().Now(), timeout), std::move(done)});
+  wake_.Signal();
+}
+
+std::vector<SeparateGuard::Waiter> SeparateGuard::TakeWaiters(
+    absl::FunctionRef<bool(const Waiter&)> is_taken) {
+  const absl::MutexLock lock(&mutex_);
+  const auto end = std::stable_partition(waiters_.begin(), waiters_.end(), is_taken);
+  std::vector<Waiter> taken(std::move_iterator(waiters_.begin()), std::make_move_iterator(end));
+  waiters_.erase(waiters_.begin(), end);
+  return taken;
+}
+
+// ---- The thread
+
+void SeparateGuard::Serve() {
+  support::Backoff backoff(kAuditRetryMin, kAuditRetryMax);
+  while (stop_by_.load() == kNever) {
+    const Time due = NextAudit();
+    if (const Time now = SystemClock().Now(); due > now) {
+      wake_.Wait(due == kNever ? std::nullopt : std::optional(due - now));
+    } else if (Audit().ok()) {
+      backoff.Reset();
+    } else {
+      PauseThread(support::Jittered(backoff.Next(), SystemRandom()));
+      KeepsWaiting();
+    }
+  }
+  if (has_written_ && !is_unguarded_) Audit().IgnoreError();
+}
+
+Time SeparateGuard::NextAudit() const {
+  const bool has_loss = !audit_.loss().empty();
+  {
+    const absl::MutexLock lock(&mutex_);
+    if (!waiters_.empty()) return has_loss ? began_at_ + kBusyAuditPauseWithoutProbe : began_at_;
+  }
+  if (is_unguarded_) return TimeAfter(ended_at_, options_.audit_every);
+  const bool is_busy = has_written_ || is_wanted_ || !last_error_.ok();
+  if (has_loss || !is_shared_)
+    return has_loss || is_busy ? ended_at_ + kWatchfulAuditPause : kNever;
+  if (is_busy)
+    return TimeAfter(ended_at_, probe_ != nullptr ? kBusyAuditPause : kBusyAuditPauseWithoutProbe);
+  const Duration pause = options_.audit_every;
+  return TimeAfter(ended_at_,
+                   ended_at_ < watches_until_ ? std::min(pause, kWatchfulAuditPause) : pause);
+}
+
+Status SeparateGuard::Audit() {
+  began_at_ = SystemClock().Now();
+  const bool follows_writes = has_written_.exchange(false);
+  is_wanted_ = false;
+  const std::optional<uint64_t> connections = Connections();
+  const StoreAudit::Request request = NextRequest(connections);
+  const StatusOr<std::string> accepted = audit_.Run(request);
+  ended_at_ = SystemClock().Now();
+  last_error_ = accepted.status();
+  if (!accepted.ok()) {
+    if (follows_writes) has_written_ = true;
+    OnFailed(last_error_);
+    return last_error_;
+  }
+  witnessed_.clear();
+  usual_time_ = std::min(ended_at_ - began_at_, std::exchange(took_, ended_at_ - began_at_));
+  if (request.reads_identity)
+    identity_due_ = TimeAfter(ended_at_, std::max(kIdentityReadEvery, kSlowAudits * usual_time_));
+  if (follows_writes) watches_until_ = TimeAfter(ended_at_, options_.audit_every);
+  // Witnesses learn of no other pulses, so a copy of an idle store is as good as its original.
+  if (audit_.loss().empty() && (follows_writes || audit_.mark().round != kept_round_)) {
+    kept_round_ = audit_.mark().round;
+    witnesses_->Keep(audit_.mark());
+  }
+  OnAudited(*accepted, connections);
+  return absl::OkStatus();
+}
+
+// The audit serves the calls that wait now, and no later ones.
+StoreAudit::Request SeparateGuard::NextRequest(std::optional<uint64_t> connections) {
+  if (std::vector<StoreMark> news = witnesses_->TakeNews(); !news.empty())
+    witnessed_ = std::move(news);
+  StoreAudit::Request request{.witnessed = witnessed_,
+                              .accepts_loss = options_.accepts_losses,
+                              .timeout = kAuditTimeoutMin};
+  const absl::MutexLock lock(&mutex_);
+  request.reads_identity =
+      began_at_ >= identity_due_ || !last_error_.ok() || connections != audited_connections_;
+  for (Waiter& waiter : waiters_) {
+    waiter.is_served = true;
+    request.timeout = std::clamp(waiter.deadline - began_at_, request.timeout, kAuditTimeoutMax);
+    if (waiter.wish == Wish::kAccept) request.accepts_loss = request.reads_identity = true;
+  }
+  return request;
+}
+
+void SeparateGuard::OnAudited(const std::string& accepted, std::optional<uint64_t> connections) {
+  const std::string& loss = audit_.loss();
+  const Time until = is_shared_ ? ended_at_ + kVouchesFor + kSlowAudits * usual_time_ : kNever;
+  absl::ReleasableMutexLock lock(&mutex_);
+  const std::string before = std::exchange(loss_, loss);
+  vouches_until_ = loss.empty() ? until : Time::min();
+  audited_connections_ = connections;
+  lock.Release();
+  is_unguarded_ = false;
+  cluster::internal::LogLoss(options_.logger, name(), {before, loss, accepted});
+  const bool has_risk = audit_.has_only_async_standbys();
+  if (!has_only_async_standbys_.exchange(has_risk) && has_risk) {
+    options_.logger.Log(LogLevel::kWarn,
+                        "no standby is synchronous, so a failover can lose acknowledged saves",
+                        {{"store", name()}, {"advice", "Set synchronous_standby_names."}});
+  }
+  for (const Waiter& waiter : TakeWaiters([](const Waiter& one) { return one.is_served; })) {
+    const bool refuses = waiter.wish == Wish::kVerify && !loss.empty();
+    refuses ? waiter.done(cluster::internal::LossRefusal(loss)) : waiter.done(accepted);
+  }
+}
+
+// A store that has never taken the records of an audit serves its grains without one.
+void SeparateGuard::OnFailed(const Status& why) {
+  const bool is_known = audit_.mark().id != 0 || !witnessed_.empty();
+  if (is_known || !options_.is_programs || absl::IsAborted(why)) return NoteVanished(0);
+  if (!is_unguarded_.exchange(true)) {
+    options_.logger.Log(LogLevel::kWarn,
+                        "the state store cannot be audited, so a loss would not be noticed",
+                        {{"store", name()}, {"why", why}});
+  }
+  for (const Waiter& waiter : TakeWaiters([](const Waiter&) { return true; }))
+    waiter.done(std::string());
+}
+
+bool SeparateGuard::KeepsWaiting() {
+  const Time now = SystemClock().Now();
+  for (const Waiter& waiter :
+       TakeWaiters([now](const Waiter& one) { return one.deadline <= now; })) {
+    const std::string why =
+        cluster::internal::kCannotCheckForLoss +
+        (last_error_.ok() ? "it has not answered" : std::string(last_error_.message()));
+    if (waiter.wish == Wish::kAccept) {
+      waiter.done(absl::DeadlineExceededError(why));
+    } else if (waiter.wish == Wish::kVerify && !audit_.loss().empty()) {
+      waiter.done(cluster::internal::LossRefusal(audit_.loss()));
+    } else {
+      waiter.done(WithReason(absl::UnavailableError(why), Reason::kStorageUnavailable));
+    }
+  }
+  return now < stop_by_.load();
+}
+
+}  // namespace quern::internal
