@@ -15,6 +15,7 @@ quern_cc_library(
     src/etcd_link.cc
     src/etcd_listing.cc
     src/etcd_records.cc
+    src/etcd_survey.cc
     src/etcd_url.cc
     src/etcd_watch.cc
     src/grpc_connection.cc

@@ -499,11 +499,25 @@ TEST_F(EtcdAbsenceTest, AnotherClusterOfEtcdIsNoticed) {
   ExpectLoss("another cluster of etcd");
 }
 
+TEST(EtcdStrayMemberTest, AStartOnItIsRefused) {
+  EtcdTestCluster real;
+  EtcdTestCluster stray;
+  real.Connect();  // waits for its start
+  stray.Connect();
+
+  const Status opened = stray.TryToConnect({.url = stray.url() + "," + real.address()}).status();
+
+  EXPECT_TRUE(absl::IsFailedPrecondition(opened)) << opened;
+  EXPECT_THAT(opened.ToString(), ::testing::HasSubstr("belong to different clusters of etcd"));
+}
+
 TEST(EtcdStrayMemberTest, OnlyAMajorityOfEndpointsProvesALoss) {
   EtcdTestCluster real;
   EtcdTestCluster stray;
-  real.Connect();  // waits for its start; otherwise the plane might begin with the stray one
+  stray.Connect();
+  stray.Kill();
   const auto plane = real.Connect({.url = real.url() + "," + stray.address()});
+  stray.Start();
   Calls calls(*plane);
   calls.Create("c.a", "1");
 

@@ -10,6 +10,7 @@
 #include "etcd_files.h"
 #include "etcd_limits.h"
 #include "etcd_records.h"
+#include "etcd_survey.h"
 #include "etcd_watch.h"
 #include "lease_sweeper.h"
 #include "quern/cluster/option_timeout.h"
@@ -107,7 +108,8 @@ class EtcdControlPlane::Session {
       link_.Open();
     });
     opened_.WaitForNotification();
-    return open_status_;
+    if (!open_status_.ok()) return open_status_;
+    return CheckOneEtcdCluster(link_.options(), first_address_, first_cluster_id_);
   }
 
   void Close() {
@@ -188,6 +190,8 @@ class EtcdControlPlane::Session {
   void AnswerOpen(const Status& status) {
     if (opened_.HasBeenNotified()) return;
     open_status_ = Status(status.code(), "cannot use etcd: " + std::string(status.message()));
+    first_address_ = link_.address();
+    first_cluster_id_ = link_.history().cluster_id();
     opened_.Notify();
   }
 
@@ -201,6 +205,8 @@ class EtcdControlPlane::Session {
   LeaseSweeper sweeper_;
   std::set<std::shared_ptr<EtcdWatch>> watches_;
   Status open_status_;
+  std::string first_address_;
+  uint64_t first_cluster_id_ = 0;
   absl::Notification opened_;
 };
 

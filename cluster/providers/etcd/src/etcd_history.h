@@ -24,7 +24,8 @@ class EtcdHistory {
     revision_ = std::max(revision_, header.revision());
   }
 
-  int64_t revision() const { return revision_; }  // the highest that etcd has shown
+  uint64_t cluster_id() const { return cluster_id_; }  // 0 before the first answer
+  int64_t revision() const { return revision_; }       // the highest that etcd has shown
 
   void SawRecord(std::string_view key, int64_t revision) {
     if (revision <= witness_revision_) return;

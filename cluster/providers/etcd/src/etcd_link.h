@@ -65,6 +65,7 @@ class EtcdLink {
   const std::string& address() const { return options_.url.endpoints[endpoint_].address; }
   uint64_t connections() const { return connections_; }
 
+  const Options& options() const { return options_; }  // thread-safe
   EtcdHistory& history() { return history_; }
   // Returns how often etcd was found to have lost writes. Thread-safe.
   uint64_t losses() const { return losses_; }

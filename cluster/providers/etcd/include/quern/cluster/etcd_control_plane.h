@@ -66,7 +66,8 @@ class EtcdControlPlane : public ControlPlane {
   //                        certificate is not trusted. Returned once each endpoint has been tried.
   //   UNAVAILABLE          No endpoint answered within connect_timeout; the message has the reason
   //                        of each.
-  //   FAILED_PRECONDITION  TLS is needed, and Quern was built without it.
+  //   FAILED_PRECONDITION  The endpoints belong to different clusters of etcd; or TLS is needed, and
+  //                        Quern was built without it.
   static StatusOr<std::unique_ptr<EtcdControlPlane>> Connect(EtcdControlPlaneOptions options);
 
   // Returns `url` without credentials and with all ports, for logs. INVALID_ARGUMENT as Connect().
