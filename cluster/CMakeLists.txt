@@ -136,6 +136,7 @@ quern_cc_library(
     include/quern/cluster/internal/departure.h
     include/quern/cluster/internal/fitness.h
     include/quern/cluster/internal/fitness_report.h
+    include/quern/cluster/internal/running_members.h
     include/quern/cluster/internal/load_meter.h
     include/quern/cluster/internal/store_guards.h
     include/quern/cluster/internal/store_loss_texts.h
@@ -213,6 +214,7 @@ quern_cc_library(
     src/node/remote_actors.cc
     src/node/run_and_wait.cc
     src/node/address_watch.cc
+    src/node/running_members.cc
     src/node/same_machine.cc
     src/node/cluster_report.cc
     src/node/load_meter.cc

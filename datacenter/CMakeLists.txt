@@ -40,6 +40,7 @@ quern_cc_library(
     src/node/schedule_port.cc
     src/node/topic_port.cc
     src/registry/authorship.cc
+    src/registry/copied_plane.cc
     src/registry/final_level.cc
     src/registry/global_mark.cc
     src/registry/restored_view.cc

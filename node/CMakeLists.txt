@@ -51,7 +51,9 @@ quern_cc_library(
     src/control_plane/control_plane_source.cc
     src/control_plane/embedded_cluster.cc
     src/control_plane/home_states.cc
+    src/control_plane/members_file.cc
     src/control_plane/node_guards.cc
+    src/control_plane/replace_file.cc
     src/control_plane/server_source.cc
     src/membership/membership_keeper.cc
     src/operation/admin_host.cc

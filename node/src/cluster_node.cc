@@ -9,6 +9,7 @@
 #include "assembly/assembly.h"
 #include "control_plane/control_plane_source.h"
 #include "control_plane/home_states.h"
+#include "control_plane/members_file.h"
 #include "control_plane/node_guards.h"
 #include "control_plane/store_risks.h"
 #include "membership/membership_keeper.h"
@@ -118,6 +119,7 @@ class ClusterNode::Impl {
 
  private:
   Status Connect();
+  Status AskLastMembers();
   StatusOr<StateStore*> OpenStates();
   Status StartSystem();
   Status PrepareSystem();
@@ -146,6 +148,7 @@ class ClusterNode::Impl {
   internal::SeparateStores stores_{options_, *logger_};
   internal::HomeStates home_states_;
   internal::NodeGuards guards_{options_, *logger_};
+  std::unique_ptr<internal::MembersFile> members_file_;  // may be null
   internal::NodeWire wire_{security_.client_rules};
   std::unique_ptr<System> system_;
   std::unique_ptr<MembershipKeeper> membership_;
@@ -166,6 +169,7 @@ Status ClusterNode::Impl::Start() {
                  {{"option", OptionName("insecure")}});
   }
   Status status = Connect();
+  if (status.ok()) status = AskLastMembers();
   if (status.ok()) {
     constexpr auto kEmbedded = ControlPlaneUrl::Kind::kEmbedded;
     status = stores_.Open({records_.get(), url_.kind == kEmbedded},
@@ -243,6 +247,26 @@ Status ClusterNode::Impl::Connect() {
   if (!connected.ok()) return connected.status();
   global_ = *std::move(connected);
   return absl::OkStatus();
+}
+
+// This precedes the stores, so that a node with a wrong control plane changes nothing in them.
+Status ClusterNode::Impl::AskLastMembers() {
+  if (options_.data.empty() || url_.kind == ControlPlaneUrl::Kind::kEmbedded)
+    return absl::OkStatus();
+  cluster::NodeOptions node;
+  node.cluster_id = options_.cluster;
+  node.datacenter = options_.datacenter;
+  node.node_id = options_.node;
+  node.security = security_;
+  node.records = records_.get();
+  node.leases = leases_.get();
+  node.lease = internal::LeaseOf(options_.lease);
+  node.join_timeout = options_.join_timeout;
+  node.logger = logger_;
+  node.wire = options_.wire;
+  auto file = internal::MembersFile::Open(options_.data, node);
+  if (file.ok()) members_file_.swap(*file);
+  return file.status();
 }
 
 StatusOr<StateStore*> ClusterNode::Impl::OpenStates() {
@@ -327,12 +351,16 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
 Status ClusterNode::Impl::StartAdminPort() {
   auto thread = remoting::AsioIo::Start({.name = "quern-member", .spin = Duration::zero()});
   if (!thread.ok()) return thread.status();
+  const auto keep = [this](const cluster::ViewInfo& view) {
+    if (members_file_ != nullptr) members_file_->Keep(view);
+  };
   membership_ = std::make_unique<MembershipKeeper>(
       *system_, wire_,
       MembershipKeeper::Options{.node = NodeOptions(),
                                 .after_eviction = options_.after_eviction,
                                 .exit_after = std::min(kExitAfter, options_.system.stop_timeout),
-                                .recovers = options_.recover_control_plane},
+                                .recovers = options_.recover_control_plane,
+                                .on_view = keep},
       *std::move(thread));
   admin_host_ = std::make_unique<internal::AdminHost>(options_, *source_, *membership_, wire_);
   auto server = admin_host_->StartServer(*system_, rows_);

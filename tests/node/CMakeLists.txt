@@ -44,6 +44,10 @@ if(TARGET quern_node AND TARGET quern_sqlite_state_store)
   quern_cc_test(NAME quern_embedded_restart_test SRCS embedded_restart_test.cc DEPS quern::node quern::sqlite_state_store absl::synchronization
                 LABELS integration TIMEOUT 120)
 endif()
+if(TARGET quern_node AND TARGET quern_control_plane_nats)
+  quern_cc_test(NAME quern_start_checks_test SRCS start_checks_test.cc DEPS quern::node quern::control_plane_nats quern::channel_nats
+                LABELS integration TIMEOUT 120)
+endif()
 if(TARGET quern_node AND QUERN_BUILD_TOML)
   quern_cc_test(
     NAME quern_config_test

@@ -3,6 +3,7 @@
 #include "directory/located.h"
 #include "node/datacenter_lookup.h"
 #include "node/member_list.h"
+#include "node/store_probe.h"
 #include "quern/cluster/node_extension.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
@@ -52,6 +53,15 @@ Duration ChangeAfter(const NodeOptions& options) {
   return lacks ? options.lease.length / 5 * 3 : Duration::zero();
 }
 
+void AnswerStoreProbe(NodeContext& node, const remoting::ProcessId& asker,
+                      const remoting::NetworkHandler::ReplySystem& reply) {
+  const auto answer = [reply](const StatusOr<Record>& read) {
+    read.ok() ? reply(remoting::SystemBody{.type = kStoreProbeType}) : reply(read.status());
+  };
+  node.options.records->Get(Table::kLease, StoreProbeKey(node.options.cluster_id, asker),
+                            kOutsiderPatience, node.scoped_io->Wrap<StatusOr<Record>>(answer));
+}
+
 }  // namespace
 
 void AnswerOutsider(NodeContext& node, const LocateFunction& locate,
@@ -60,6 +70,9 @@ void AnswerOutsider(NodeContext& node, const LocateFunction& locate,
   const NodeOptions& options = node.options;
   if (body.type == v1::LocateRequest::descriptor()->full_name()) {
     return LocateForOutsider(locate, *options.clock, body, reply);
+  }
+  if (body.type == kStoreProbeType && reply && from.client_role.empty()) {
+    return AnswerStoreProbe(node, from.process_id, reply);
   }
   const bool is_lookup = options.extension != nullptr && IsLookupRequest(body.type);
   if ((is_lookup || IsMembersRequest(body.type)) && reply) {

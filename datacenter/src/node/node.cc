@@ -19,6 +19,7 @@
 #include "quern/datacenter/simulated_node.h"
 #include "quern/runtime/system.h"
 #include "quern/support/scoped_executor.h"
+#include "registry/copied_plane.h"
 #include "registry/global_mark.h"
 #include "registry/restored_view.h"
 #include "relay/registry_member.h"
@@ -315,6 +316,7 @@ StatusOr<std::unique_ptr<Node>> Node::Start(System& system, NodeOptions options)
   StatusOr<std::shared_ptr<Extension>> extension = Prepare(system, options);
   if (!extension.ok()) return extension.status();
   if (Status own = CheckForeignPlane(options); !own.ok()) return own;
+  if (Status original = CheckCopiedPlane(options); !original.ok()) return original;
   if (Status same = CheckGlobalMark(options); !same.ok()) return same;
   if (Status current = CheckRestoredView(options); !current.ok()) return current;
   const Duration timeout = options.cluster.join_timeout;

@@ -26,14 +26,10 @@ using cluster::Table;
 constexpr int kMarkRenewalsWatched = 3;
 constexpr Duration kLookEvery = std::chrono::milliseconds(200);
 
-std::string MarkKey(const cluster::NodeOptions& node) {
-  return cluster::KeySpace(node.cluster_id, 0).Key("global_mark", node.datacenter);
-}
-
 // `expected` is 0 if there is no mark yet.
 void WriteMark(ControlPlane& own, const cluster::NodeOptions& node, const v1::GlobalMark& mark,
                uint64_t expected, ControlPlane::CasCallback done) {
-  cluster::internal::WriteRecord(own, Table::kLease, MarkKey(node), mark.SerializeAsString(),
+  cluster::internal::WriteRecord(own, Table::kLease, GlobalMarkKey(node), mark.SerializeAsString(),
                                  expected, node.lease.renew_timeout, std::move(done));
 }
 
@@ -53,7 +49,8 @@ StatusOr<Sight> Look(const NodeOptions& options) {
         " does not answer; check that it is running: " + std::string(why.message()));
   };
   Sight sight;
-  StatusOr<uint64_t> read = Read(*node.records, Table::kLease, MarkKey(node), timeout, sight.noted);
+  StatusOr<uint64_t> read =
+      Read(*node.records, Table::kLease, GlobalMarkKey(node), timeout, sight.noted);
   if (!read.ok()) return silence("its control plane", read.status());
   sight.revision = *read;
   cluster::v1::StoreIncarnation store;
@@ -104,11 +101,15 @@ void WarnOfDifference(const cluster::NodeOptions& node, const Sight& sight) {
 
 }  // namespace
 
+std::string GlobalMarkKey(const cluster::NodeOptions& node) {
+  return cluster::KeySpace(node.cluster_id, 0).Key("global_mark", node.datacenter);
+}
+
 Status CheckGlobalMark(const NodeOptions& options) {
   const cluster::NodeOptions& node = options.cluster;
   // The start of the cluster's node refuses such options, and names them.
   if (node.records == nullptr || node.cluster_id.empty() || !node.lease.Validate().ok() ||
-      !cluster::ValidateKey(MarkKey(node)).ok() || node.join_timeout <= Duration::zero()) {
+      !cluster::ValidateKey(GlobalMarkKey(node)).ok() || node.join_timeout <= Duration::zero()) {
     return absl::OkStatus();
   }
   const Clock& clock = SystemClock();
@@ -179,7 +180,7 @@ void GlobalMarkWriter::Write(bool ended, std::function<void()> done) {
     WriteMark(own_, options_.cluster, mark, read.ok() ? read->revision : 0,
               context_.executor->Wrap<CasResult>([done](const CasResult&) { done(); }));
   };
-  own_.Get(Table::kLease, MarkKey(node), node.lease.renew_timeout,
+  own_.Get(Table::kLease, GlobalMarkKey(node), node.lease.renew_timeout,
            context_.executor->Wrap<StatusOr<Record>>(on_read));
 }
 

@@ -10,12 +10,16 @@
 #define QUERN_DATACENTER_SRC_REGISTRY_GLOBAL_MARK_H_
 
 #include <functional>
+#include <string>
 
 #include "quern/cluster/control_plane.h"
 #include "quern/datacenter/node.h"
 #include "registry/registry_context.h"
 
 namespace quern::datacenter {
+
+// Returns the key of the mark in Table::kLease.
+std::string GlobalMarkKey(const cluster::NodeOptions& node);
 
 // Returns OK if the node may join. Blocks the thread, if the mark differs for up to a lease and three renewals.
 //   FAILED_PRECONDITION  The running members use another global control plane, or have seen it lose

@@ -1,11 +1,6 @@
 #include "control_plane/census_file.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
-#include <cerrno>
 #include <charconv>
-#include <cstdlib>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -15,8 +10,8 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_split.h>
 
+#include "control_plane/replace_file.h"
 #include "options/text_file.h"
-#include "quern/support/fd.h"
 
 namespace quern::internal {
 namespace {
@@ -39,24 +34,6 @@ std::optional<KnownCensus> ParseCensusLine(const std::string& line) {
   }
   census.id = ParseCensusId(words[1]).value_or(0);
   return census.id != 0 ? std::optional(census) : std::nullopt;
-}
-
-// A crash leaves the old text or the new one. Several nodes may share the folder.
-std::error_code ReplaceCensusFile(const std::filesystem::path& path, const std::string& text) {
-  std::error_code error;
-  std::filesystem::create_directories(path.parent_path(), error);
-  if (error) return error;
-  std::string fresh = path.string() + ".XXXXXX";
-  const support::Fd file(::mkostemp(fresh.data(), O_CLOEXEC));
-  if (!file.valid()) return {errno, std::generic_category()};
-  errno = ENOSPC;  // for a short write
-  if (std::cmp_equal(::write(file.get(), text.data(), text.size()), text.size()) &&
-      ::fsync(file.get()) == 0 && ::rename(fresh.c_str(), path.c_str()) == 0) {
-    return {};
-  }
-  error = {errno, std::generic_category()};
-  ::unlink(fresh.c_str());
-  return error;
 }
 
 }  // namespace
@@ -109,7 +86,7 @@ void CensusFile::Keep(const KnownCensus& census) {
 
 void CensusFile::WritePending() {
   if (pending_ == written_) return;
-  const std::error_code error = ReplaceCensusFile(path_, CensusLine(pending_));
+  const std::error_code error = ReplaceFile(path_, CensusLine(pending_));
   if (!error) written_ = pending_;
   if (std::exchange(has_warned_, bool(error)) || !error) return;
   logger_.Log(LogLevel::kWarn,

@@ -124,6 +124,7 @@ Status MembershipKeeper::Start(Duration timeout) {
 }
 
 void MembershipKeeper::OnView(const cluster::ViewInfo& view) {
+  if (options_.on_view) options_.on_view(view);
   std::vector<cluster::MemberInfo> members;
   bool departs = false;
   bool others_leave = false;

@@ -39,6 +39,7 @@ class MembershipKeeper {
     // For AfterEviction::kExit: ends the process after this time if the program does not stop.
     Duration exit_after = Duration::max();
     bool recovers = false;  // as ClusterNodeOptions::recover_control_plane
+    std::function<void(const cluster::ViewInfo&)> on_view = nullptr;  // must not block
   };
 
   // The system, the wire and the objects that the options refer to must outlive the keeper.

@@ -1,0 +1,23 @@
+// A wiped, restored or copied control plane looks right to a node that starts, which would then serve beside
+// the running ones. So the node first asks former members whether they use the same control plane
+// (docs/internals/control-planes.md). Users never include this header.
+
+#ifndef QUERN_CLUSTER_INTERNAL_RUNNING_MEMBERS_H_
+#define QUERN_CLUSTER_INTERNAL_RUNNING_MEMBERS_H_
+
+#include <string>
+#include <vector>
+
+#include "quern/cluster/node.h"
+
+namespace quern::cluster::internal {
+
+// Asks the nodes at `addresses`, before the node with these options starts. Silence is no evidence, so it
+// passes. Blocks the thread, before a refusal for three renewals.
+//   FAILED_PRECONDITION  A member runs that this node's control plane does not know, or it uses another one.
+//   other codes          Members run, and the control plane has not answered within the timeout for joining.
+Status CheckRunningMembers(const NodeOptions& options, const std::vector<std::string>& addresses);
+
+}  // namespace quern::cluster::internal
+
+#endif  // QUERN_CLUSTER_INTERNAL_RUNNING_MEMBERS_H_

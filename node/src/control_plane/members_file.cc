@@ -1,0 +1,69 @@
+#include "control_plane/members_file.h"
+
+#include <algorithm>
+#include <vector>
+
+#include <absl/strings/str_split.h>
+
+#include "control_plane/replace_file.h"
+#include "options/environment.h"
+#include "options/text_file.h"
+#include "quern/cluster/internal/running_members.h"
+
+namespace quern::internal {
+namespace {
+
+// The file has the members that joined first. One answer is enough.
+constexpr size_t kMembersKeptMax = 16;
+
+}  // namespace
+
+StatusOr<std::unique_ptr<MembersFile>> MembersFile::Open(const std::string& folder,
+                                                         const cluster::NodeOptions& node) {
+  std::string path = folder + "/control_plane." + cluster::EscapeKeyToken(node.cluster_id);
+  if (!node.datacenter.empty()) path += "." + cluster::EscapeKeyToken(node.datacenter);
+  path += ".members";
+  std::vector<std::string> addresses =
+      absl::StrSplit(ReadSmallFile(path).value_or(""), '\n', absl::SkipEmpty());
+  addresses.resize(std::min(addresses.size(), kMembersKeptMax));
+  if (const Status same = cluster::internal::CheckRunningMembers(node, addresses); !same.ok()) {
+    const std::string advice =
+        absl::IsFailedPrecondition(same) ? "; for a separate cluster, remove " + path : "";
+    return Status(same.code(),
+                  OptionName("control_plane") + ": " + std::string(same.message()) + advice);
+  }
+  auto thread = remoting::AsioIo::Start({.name = "quern-members", .spin = Duration::zero()});
+  if (!thread.ok()) return thread.status();
+  return std::unique_ptr<MembersFile>(
+      new MembersFile(std::move(path), *node.logger, *std::move(thread)));
+}
+
+MembersFile::~MembersFile() {
+  thread_->Run([this] { WritePending(); });
+  thread_->Stop();
+}
+
+void MembersFile::Keep(const cluster::ViewInfo& view) {
+  std::string text;
+  for (size_t i = 0; i < std::min(view.members.size(), kMembersKeptMax); ++i) {
+    text += view.members[i].address.address + "\n";
+  }
+  if (text.empty()) return;
+  thread_->Post([this, text] {
+    pending_ = text;
+    thread_->Post([this] { WritePending(); });  // views that have queued up share one write
+  });
+}
+
+void MembersFile::WritePending() {
+  if (pending_ == written_) return;
+  const std::error_code error = ReplaceFile(path_, pending_);
+  if (!error) written_ = pending_;
+  if (std::exchange(has_warned_, bool(error)) || !error) return;
+  logger_.Log(LogLevel::kWarn,
+              "cannot keep the members in the data folder, so a restart may not notice a copied "
+              "control plane",
+              {{"path", path_}, {"why", error.message()}});
+}
+
+}  // namespace quern::internal

@@ -1,0 +1,140 @@
+// Nodes and subscriptions that start on a wrong store, with real servers.
+
+#include <filesystem>
+#include <memory>
+#include <string>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "../cluster/nats_test_server.h"
+#include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster_node.h"
+#include "quern/quern.h"
+
+namespace quern::start_checks_test {
+namespace {
+
+using namespace std::chrono_literals;
+using cluster::NatsTestServer;
+using cluster::Table;
+using ::testing::AllOf;
+using ::testing::HasSubstr;
+
+struct TallyApi : Protocol<int(int)> {
+  static constexpr std::string_view kKind = "tally";
+};
+struct Tally : Grain<TallyApi> {
+  StatusOr<int> On(const int& more) {
+    return sum.Update([&](int& changed) { return changed += more; });
+  }
+  State<int> sum{this};
+};
+
+class StartChecksTest : public ::testing::Test {
+ protected:
+  // The node has no data folder.
+  ClusterNodeOptions Options(const std::string& node, const NatsTestServer& server,
+                             const std::string& datacenter = "") {
+    ClusterNodeOptions options{
+        .cluster = "bank", .kinds = {KindOf<Tally>()}, .node = node, .log = LogLevel::kError};
+    options.admin.local_socket = false;
+    options.control_plane = server.url();
+    options.lease = 3s;
+    options.datacenter = datacenter;
+    if (!datacenter.empty()) options.global_control_plane = global_.url();
+    return options;
+  }
+  ClusterNodeOptions WithFolder(ClusterNodeOptions options) const {
+    options.data = folder_.path();
+    return options;
+  }
+
+  // Starts a node and stops it. Returns the status of the start.
+  static std::string Try(const ClusterNodeOptions& options) {
+    return ClusterNode::Start(options).status().ToString();
+  }
+
+  // Copies the records of a place on `own_` to another one.
+  void Copy(const std::string& place, NatsTestServer& server, const std::string& new_place,
+            std::initializer_list<Table> tables) {
+    const auto from = own_.Connect({.url = "", .cluster = place});
+    const auto to = server.Connect({.url = "", .cluster = new_place});
+    for (const Table table : tables) {
+      const auto records = internal::BlockFor<std::vector<cluster::Record>>(
+          60s, [&](auto done) { from->List(table, "", 60s, done); });
+      for (const cluster::Record& record : records.value()) {
+        const auto result = internal::BlockFor<cluster::CasResult>(
+            60s, [&](auto done) { to->Create(table, record.key, record.value, 60s, done); });
+        ASSERT_EQ(result.value().outcome, cluster::CasOutcome::kApplied);
+      }
+    }
+  }
+
+  const TempFolder folder_;
+  NatsTestServer own_;
+  NatsTestServer other_;
+  NatsTestServer global_;
+};
+
+TEST_F(StartChecksTest, AnEmptyControlPlaneIsRefusedWhileAFormerMemberRuns) {
+  auto running = ClusterNode::Start(Options("a", own_)).value();
+  ASSERT_EQ(Try(WithFolder(Options("b", own_))), "OK");
+
+  EXPECT_THAT(Try(WithFolder(Options("b", other_))),
+              AllOf(HasSubstr("FAILED_PRECONDITION"), HasSubstr("the member a runs at")));
+
+  EXPECT_EQ(Try(WithFolder(Options("b", own_))), "OK");
+  running.reset();
+  EXPECT_EQ(Try(WithFolder(Options("b", other_))), "OK");
+}
+
+TEST_F(StartChecksTest, AnEmptyControlPlaneIsRefusedWhileAFormerMemberHasLostItsOwn) {
+  const auto running = ClusterNode::Start(Options("a", own_)).value();
+  ASSERT_EQ(Try(WithFolder(Options("b", own_))), "OK");
+  const int server = own_.server().pid();
+
+  kill(server, SIGSTOP);
+  const std::string started = Try(WithFolder(Options("b", other_)));
+  kill(server, SIGCONT);
+
+  EXPECT_THAT(started, HasSubstr("is unknown to this node's control plane"));
+}
+
+TEST_F(StartChecksTest, ACopyWithTheSameViewIsRefusedWhileAFormerMemberRuns) {
+  const auto running = ClusterNode::Start(Options("a", own_)).value();
+  ASSERT_EQ(Try(WithFolder(Options("b", own_))), "OK");
+
+  Copy("bank", other_, "bank", {Table::kControl, Table::kLease, Table::kState});
+
+  EXPECT_THAT(Try(WithFolder(Options("b", other_))), HasSubstr("uses another control plane"));
+}
+
+TEST_F(StartChecksTest, ACopyOfARunningDatacenterIsRefusedWithoutADataFolder) {
+  const auto running = ClusterNode::Start(Options("a", own_, "eu")).value();
+
+  Copy("bank.eu", other_, "bank.eu", {Table::kControl, Table::kLease, Table::kState});
+
+  EXPECT_THAT(Try(Options("b", other_, "eu")), HasSubstr("uses another control plane"));
+  EXPECT_EQ(Try(Options("b", own_, "eu")), "OK");
+}
+
+TEST_F(StartChecksTest, ACopyOfARunningDatacenterIsRefusedIfItsGatewaysCannotBeReached) {
+  ClusterNodeOptions hidden = Options("a", own_, "eu");
+  hidden.listen = "unix:" + folder_.path() + "/a";
+  const auto running = ClusterNode::Start(hidden).value();
+  std::filesystem::remove(folder_.path() + "/a");
+  Copy("bank.eu", other_, "bank.eu", {Table::kControl, Table::kLease, Table::kState});
+  const auto global = global_.Connect({.url = "", .cluster = "bank"});
+  int renewals = 0;
+  std::promise<void> aged;
+  const auto watch = global->Watch(Table::kControl, "bank", [&](const cluster::WatchEvent& event) {
+    if (event.record.key.ends_with(".datacenter.eu") && ++renewals == 5) aged.set_value();
+  });
+  aged.get_future().wait();
+
+  EXPECT_THAT(Try(Options("b", other_, "eu")), HasSubstr("such as a, but renew no lease"));
+}
+
+}  // namespace
+}  // namespace quern::start_checks_test
