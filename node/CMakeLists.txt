@@ -84,6 +84,7 @@ quern_cc_library(
     src/process/exit_deadline.cc
     src/process/start_signals.cc
     src/process/systemd_notifier.cc
+    src/state_store/added_datacenter.cc
     src/state_store/guarded_store.cc
     src/state_store/separate_guard.cc
     src/state_store/separate_stores.cc

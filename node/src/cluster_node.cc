@@ -33,6 +33,7 @@
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/log_health.h"
 #include "quern/support/cause.h"
+#include "state_store/added_datacenter.h"
 #include "state_store/separate_stores.h"
 #include "state_store/store_choice.h"
 #include "stop/orderly_stop.h"
@@ -120,6 +121,7 @@ class ClusterNode::Impl {
  private:
   Status Connect();
   Status AskLastMembers();
+  Status ConfirmDatacenter();
   StatusOr<StateStore*> OpenStates();
   Status StartSystem();
   Status PrepareSystem();
@@ -176,6 +178,7 @@ Status ClusterNode::Impl::Start() {
                           {global_.get(), global_url_.kind == kEmbedded},
                           internal::AcceptsLosses(options_));
   }
+  if (status.ok()) status = ConfirmDatacenter();
   if (status.ok()) status = StartSystem();
   if (status.ok()) status = PrepareSystem();
   if (status.ok()) status = StartAdminPort();
@@ -267,6 +270,17 @@ Status ClusterNode::Impl::AskLastMembers() {
   auto file = internal::MembersFile::Open(options_.data, node);
   if (file.ok()) members_file_.swap(*file);
   return file.status();
+}
+
+Status ClusterNode::Impl::ConfirmDatacenter() {
+  StateCatalog* const database = stores_.own().catalog.get();
+  // SQLite and a program's store are the same with and without a datacenter.
+  const bool stays = options_.system.state_store != nullptr ||
+                     (database == nullptr && url_.kind == ControlPlaneUrl::Kind::kEmbedded);
+  if (global_ == nullptr || stays || internal::AcceptsLosses(options_)) return absl::OkStatus();
+  const internal::AddedDatacenter added{options_, *source_, *records_,
+                                        *global_, database, stores_.global().name};
+  return added.Confirm();
 }
 
 StatusOr<StateStore*> ClusterNode::Impl::OpenStates() {
@@ -401,17 +415,6 @@ Status ClusterNode::Impl::Join() {
                {{"cluster", options_.cluster},
                 {"control_plane", source_->ToString()},
                 {"members", membership_->Members().size()}});
-  // Incarnation 1 is the first member that the control plane has ever had.
-  const auto is_founder = [this](const cluster::MemberInfo& member) {
-    return member.node_id == options_.node && member.incarnation == 1;
-  };
-  if (!options_.datacenter.empty() && source_->StatesPlane() != nullptr &&
-      std::ranges::any_of(membership_->ActiveMembers(), is_founder)) {
-    logger_->Log(LogLevel::kInfo,
-                 "this datacenter is new, and has a state store of its own; if the cluster has run "
-                 "without datacenters, stop it and copy its state: see docs/operate/datacenters.md",
-                 {{"datacenter", options_.datacenter}});
-  }
   return absl::OkStatus();
 }
 

@@ -136,5 +136,39 @@ TEST_F(StartChecksTest, ACopyOfARunningDatacenterIsRefusedIfItsGatewaysCannotBeR
   EXPECT_THAT(Try(Options("b", other_, "eu")), HasSubstr("such as a, but renew no lease"));
 }
 
+int Add(const ClusterNodeOptions& options, int more) {
+  return ClusterNode::Start(options).value()->Grain<TallyApi>("t").Ask(more, 60s).value();
+}
+
+TEST_F(StartChecksTest, AnAddedDatacenterIsRefusedUntilItHasTheStates) {
+  ASSERT_EQ(Add(Options("a", own_), 5), 5);
+
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    EXPECT_THAT(
+        Try(Options("a", own_, "eu")),
+        AllOf(HasSubstr("FAILED_PRECONDITION"),
+              HasSubstr("quern migrate --cluster bank --into-datacenter eu --from nats://")));
+  }
+  Copy("bank", own_, "bank.eu", {Table::kState});
+
+  EXPECT_EQ(Add(Options("a", own_, "eu"), 0), 5);
+  EXPECT_EQ(Try(Options("b", own_, "us")), "OK");
+}
+
+TEST_F(StartChecksTest, TheDataFolderRefusesAnAddedDatacenterOnANewServer) {
+  ASSERT_EQ(Add(WithFolder(Options("a", own_)), 5), 5);
+
+  EXPECT_THAT(Try(WithFolder(Options("a", other_, "eu"))), HasSubstr("--from FORMER_URL"));
+}
+
+TEST_F(StartChecksTest, ADatacenterThatHasRunStartsBesideOldRecords) {
+  ASSERT_EQ(Try(Options("a", own_)), "OK");
+  ASSERT_EQ(Try(Options("a", own_, "eu")), "OK");  // there is no state to hide
+
+  ASSERT_EQ(Add(Options("a", own_), 5), 5);
+
+  EXPECT_EQ(Try(Options("a", own_, "eu")), "OK");
+}
+
 }  // namespace
 }  // namespace quern::start_checks_test

@@ -220,6 +220,21 @@ class RecordsTest(BackupTest):
             with self.datacenter("eu", shared, DATA=self.data()) as eu, self.datacenter("us", shared, SERVERS.etcd()) as us:
                 self.assertEqual((us.do("audit", 5), eu.do("audit", 11)), ("5000", "10000"))
 
+    def test_an_added_datacenter_starts_only_after_the_migration_that_its_error_names(self) -> None:
+        shared = {"DATACENTER": "eu", "GLOBAL_CONTROL_PLANE": SERVERS.nats("second")}
+        for store, plane in (SERVERS.etcd(), SERVERS.etcd()), (SERVERS.postgres(), SERVERS.nats()), (SERVERS.postgres(), "embedded"):
+            self.setUp()
+            self.filled(store, CONTROL_PLANE=plane)
+            self.variables |= {f"QUERN_{name}": value for name, value in shared.items()} | {"QUERN_CONTROL_PLANE": plane}
+
+            refused = self.bank(store, CONTROL_PLANE=plane, **shared)
+            refused.process.communicate(timeout=60)
+            self.assertIn(f"quern migrate --cluster {self.name} --into-datacenter eu --from", refused.log.read_text())
+            self.quern("migrate", "--into-datacenter", "eu", "--from", store)
+
+            with self.bank(store, CONTROL_PLANE=plane, **shared) as eu:
+                self.assertEqual(eu.do("audit", 10), "10000")
+
 
 if __name__ == "__main__":
     unittest.main()

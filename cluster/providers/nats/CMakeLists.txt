@@ -7,6 +7,7 @@ endif()
 quern_cc_library(
   NAME control_plane_nats
   HDRS
+    include/quern/cluster/internal/existing_plane.h
     include/quern/cluster/internal/nats_client.h
     include/quern/cluster/internal/nats_servers.h
     include/quern/cluster/internal/replica_choice.h
@@ -19,6 +20,7 @@ quern_cc_library(
     src/bucket_settings.cc
     src/data_folder.cc
     src/disk_waits.cc
+    src/existing_plane.cc
     src/free_port.cc
     src/jetstream_wire.cc
     src/local_nats_server.cc

@@ -64,6 +64,12 @@ class ControlPlaneSource {
   // the problem.
   virtual StatusOr<std::unique_ptr<cluster::ControlPlane>> Connect() = 0;
 
+  // Connects to the records of another Options::Place() on the same servers, and creates none. May return
+  // null if there are none, or if this user may not read them. Blocks the thread.
+  virtual StatusOr<std::unique_ptr<cluster::ControlPlane>> Visit(const std::string& /*place*/) {
+    return nullptr;
+  }
+
   // Returns the state store, which lives as long as this object. Blocks the thread.
   virtual StatusOr<StateStore*> States() = 0;
 

@@ -24,21 +24,13 @@ class EtcdSource : public ControlPlaneSource {
       : options_(std::move(options)), url_(std::move(url)), shown_(std::move(shown)) {}
 
   StatusOr<std::unique_ptr<cluster::ControlPlane>> Connect() override {
-    const ControlPlaneFiles& files = options_.files;
-    auto plane = EtcdControlPlane::Connect(
-        {.url = url_,
-         .cluster = options_.Place(),
-         .lease_ttl = options_.lease,
-         .connect_timeout = options_.timeout,
-         .endpoint_timeout =
-             std::clamp(options_.lease / 10, kEndpointTimeoutMin, kEndpointTimeoutMax),
-         .logger = options_.logger,
-         .security = {.ca_file = files.ca,
-                      .certificate_file = files.certificate,
-                      .private_key_file = files.private_key,
-                      .credentials_file = files.credentials}});
-    if (!plane.ok()) return WithOptionNames(plane.status(), options_.option);
-    return *std::move(plane);
+    return ConnectTo(options_.Place());
+  }
+
+  StatusOr<std::unique_ptr<cluster::ControlPlane>> Visit(const std::string& place) override {
+    auto plane = ConnectTo(place);
+    if (absl::IsPermissionDenied(plane.status())) return nullptr;
+    return plane;
   }
 
   StatusOr<StateStore*> States() override { return states_.Open(*this, options_); }
@@ -52,6 +44,24 @@ class EtcdSource : public ControlPlaneSource {
   std::string ToString() const override { return shown_; }
 
  private:
+  StatusOr<std::unique_ptr<cluster::ControlPlane>> ConnectTo(const std::string& place) const {
+    const ControlPlaneFiles& files = options_.files;
+    auto plane = EtcdControlPlane::Connect(
+        {.url = url_,
+         .cluster = place,
+         .lease_ttl = options_.lease,
+         .connect_timeout = options_.timeout,
+         .endpoint_timeout =
+             std::clamp(options_.lease / 10, kEndpointTimeoutMin, kEndpointTimeoutMax),
+         .logger = options_.logger,
+         .security = {.ca_file = files.ca,
+                      .certificate_file = files.certificate,
+                      .private_key_file = files.private_key,
+                      .credentials_file = files.credentials}});
+    if (!plane.ok()) return WithOptionNames(plane.status(), options_.option);
+    return *std::move(plane);
+  }
+
   const Options options_;
   const std::string url_;
   const std::string shown_;

@@ -11,6 +11,7 @@
 #include "options/environment.h"
 #include "options/option_errors.h"
 #include "quern/channel/jetstream_store.h"
+#include "quern/cluster/internal/existing_plane.h"
 #include "quern/cluster/internal/nats_servers.h"
 #include "quern/cluster/keys.h"
 #include "quern/cluster/nats_members.h"
@@ -59,6 +60,15 @@ class MembersSource : public ControlPlaneSource {
                            {{"gives_up_in_s", (left - kTry) / std::chrono::seconds(1)},
                             {"why", std::string(plane.status().message())}});
     }
+  }
+
+  StatusOr<std::unique_ptr<cluster::ControlPlane>> Visit(const std::string& place) override {
+    return cluster::ConnectToExistingPlane({.url = members_->url(),
+                                            .cluster = place,
+                                            .lease_ttl = options_.lease,
+                                            .connect_timeout = options_.timeout,
+                                            .logger = &NullLogger(),
+                                            .security = members_->security()});
   }
 
   StatusOr<StateStore*> States() override { return states_.Open(*this, options_); }

@@ -9,6 +9,7 @@
 #include "options/environment.h"
 #include "options/option_errors.h"
 #include "quern/channel/jetstream_store.h"
+#include "quern/cluster/internal/existing_plane.h"
 #include "quern/cluster/internal/nats_servers.h"
 #include "quern/cluster/internal/replica_choice.h"
 #include "quern/cluster/local_nats_server.h"
@@ -68,6 +69,15 @@ class NatsSource : public ControlPlaneSource {
       if (server.MayLoseWrites()) return "nats-server " + server.version + " at " + server.address;
     }
     return {};
+  }
+
+  StatusOr<std::unique_ptr<cluster::ControlPlane>> Visit(const std::string& place) override {
+    return cluster::ConnectToExistingPlane({.url = url_,
+                                            .cluster = place,
+                                            .lease_ttl = options_.lease,
+                                            .connect_timeout = options_.timeout,
+                                            .logger = &NullLogger(),
+                                            .security = Security()});
   }
 
   StatusOr<StateStore*> States() override { return states_.Open(*this, options_); }

@@ -18,6 +18,7 @@ struct StateDatabase {
     std::string place;  // the cluster, with its datacenter
     Duration timeout;
     Logger* logger;
+    bool creates = true;  // what is missing
   };
 
   // Calls PostgresStateStore::Open(). FAILED_PRECONDITION in a build without PostgreSQL.

@@ -8,6 +8,7 @@ namespace quern::internal {
 StatusOr<StateDatabase> StateDatabase::Open(const Options& options) {
   auto store = PostgresStateStore::Open({.url = options.url,
                                          .cluster = options.place,
+                                         .creates_tables = options.creates,
                                          .timeout = options.timeout,
                                          .logger = options.logger});
   if (!store.ok()) return store.status();

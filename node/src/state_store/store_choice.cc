@@ -25,19 +25,6 @@ constexpr uint64_t kRecordsListedMax = 10'000;
 constexpr char kOrStartEmpty[] =
     "; to start without that state, set QUERN_RECOVER_CONTROL_PLANE=yes once";
 
-StatusOr<bool> HasStates(const StoreChoice& choice) {
-  if (choice.has_state_file) return true;
-  const auto count = BlockFor<cluster::RecordCount>(choice.timeout, [&](auto done) {
-    choice.plane.CountRecords(cluster::Table::kState, choice.timeout, done);
-  });
-  if (count.ok() && count->records > kRecordsListedMax) return true;
-  const auto states = BlockFor<std::vector<StoredState>>(choice.timeout, [&](auto done) {
-    cluster::ListStoredStates(choice.plane, choice.cluster, "", choice.timeout, done);
-  });
-  if (!states.ok()) return states.status();
-  return !states->empty();
-}
-
 StateStoreNote NoteIn(const cluster::Record& record) {
   StateStoreNote note;
   if (!Codec<StateStoreNote>::Decode(record.value, &note).ok())
@@ -55,7 +42,8 @@ Status CheckNothingIsHidden(const StoreChoice& choice, const cluster::Record& no
         "). Correct the setting, restore a backup, or run: " + choice.migrate +
         " --from FORMER_URL --to NEW_URL" + kOrStartEmpty);
   }
-  const StatusOr<bool> has_states = HasStates(choice);
+  const StatusOr<bool> has_states =
+      choice.has_state_file ? true : HasStates(choice.plane, choice.cluster, choice.timeout);
   if (!has_states.ok() || !*has_states) return has_states.status();
   return absl::FailedPreconditionError(
       choice.option + ": the grains have state in " + choice.own_store +
@@ -64,6 +52,17 @@ Status CheckNothingIsHidden(const StoreChoice& choice, const cluster::Record& no
 }
 
 }  // namespace
+
+StatusOr<bool> HasStates(cluster::ControlPlane& plane, const std::string& cluster,
+                         Duration timeout) {
+  const auto count = BlockFor<cluster::RecordCount>(
+      timeout, [&](auto done) { plane.CountRecords(cluster::Table::kState, timeout, done); });
+  if (count.ok() && count->records > kRecordsListedMax) return true;
+  const auto states = BlockFor<std::vector<StoredState>>(
+      timeout, [&](auto done) { cluster::ListStoredStates(plane, cluster, "", timeout, done); });
+  if (!states.ok()) return states.status();
+  return !states->empty();
+}
 
 Status StoreChoice::ConfirmControlPlane() const {
   StatusOr<cluster::Record> note =

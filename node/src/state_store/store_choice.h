@@ -35,6 +35,10 @@ struct StoreChoice {
   bool members_are_gone = false;
 };
 
+// Returns true if the control plane has states of grains.
+StatusOr<bool> HasStates(cluster::ControlPlane& plane, const std::string& cluster,
+                         Duration timeout);
+
 // Returns FAILED_PRECONDITION if a restore into one of the stores has begun and not finished. A store that
 // does not answer passes, because the later steps of a start wait for it.
 Status CheckRestoresAreComplete(const cluster::internal::StoredGrains& stores);

@@ -1,0 +1,177 @@
+#include "state_store/added_datacenter.h"
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "control_plane/census_file.h"
+#include "options/environment.h"
+#include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/internal/state_store_note.h"
+#include "quern/cluster/keys.h"
+#include "quern/datacenter/internal/plane_epochs.h"
+#include "quern/runtime/internal/state_row.h"
+#include "quern/support/url.h"
+#include "state_store/database.h"
+#include "state_store/store_choice.h"
+
+namespace quern::internal {
+namespace {
+
+constexpr Duration kSearchTimeout = std::chrono::seconds(5);  // of one call
+constexpr Duration kSearchPause = std::chrono::milliseconds(100);
+
+StatusOr<bool> CatalogHasStates(StateCatalog& catalog) {
+  bool found = false;
+  const Status listed = catalog.ForEach("", kSearchTimeout, [&](const StoredState& state) {
+    found = state.id.kind != kStoreKind;
+    return found ? absl::CancelledError("one is enough") : absl::OkStatus();
+  });
+  if (!found && !listed.ok()) return listed;
+  return found;
+}
+
+// Looks for the states of the cluster from before it had datacenters. Old records stay after a migration,
+// so those beside another datacenter do not count.
+class FormerStateSearch {
+ public:
+  FormerStateSearch(const AddedDatacenter& added, Executor& executor)
+      : added_(added), executor_(executor) {}
+
+  // Returns the store that has hidden states, as `quern migrate` takes it, or "".
+  StatusOr<std::string> Run() {
+    const StatusOr<bool> has_begun = HasBegun();
+    if (!has_begun.ok()) return has_begun.status();
+    if (*has_begun) return "";
+    const auto former = VisitIfUsed(options_.cluster);
+    if (!former.ok()) return former.status();
+    if (*former != nullptr) return FindThrough(**former);
+    if (DatabaseShowsStates()) return "DATABASE_URL";
+    return FolderShowsStates() ? "FORMER_URL --to NEW_URL" : "";
+  }
+
+ private:
+  StatusOr<PlaneEpochs::Sight> Read(cluster::ControlPlane& plane, bool is_global) const {
+    return PlaneEpochs(
+               {plane, options_.cluster, is_global, options_.lease, kSearchTimeout, NullLogger()},
+               executor_)
+        .Read();
+  }
+
+  // Returns true if a node has ever joined there. A global control plane has no view.
+  StatusOr<bool> WasUsed(cluster::ControlPlane& plane) const {
+    const StatusOr<PlaneEpochs::Sight> sight = Read(plane, /*is_global=*/false);
+    if (absl::IsAborted(sight.status()) || absl::IsDataLoss(sight.status())) return true;
+    if (!sight.ok()) return sight.status();
+    return sight->mark.view_version != 0;
+  }
+
+  StatusOr<std::unique_ptr<cluster::ControlPlane>> VisitIfUsed(const std::string& place) const {
+    auto plane = added_.source.Visit(place);
+    if (!plane.ok() || *plane == nullptr) return plane;
+    const StatusOr<bool> used = WasUsed(**plane);
+    if (!used.ok()) return used.status();
+    if (!*used) plane->reset();
+    return plane;
+  }
+
+  StatusOr<bool> HasBegun() {
+    if (StatusOr<bool> used = WasUsed(added_.own); used.value_or(true)) return used;
+    if (Status listed = ListDatacenters(); !listed.ok()) return listed;
+    if (std::ranges::count(datacenters_, options_.datacenter) > 0) return true;
+    return added_.database != nullptr ? CatalogHasStates(*added_.database)
+                                      : HasStates(added_.own, options_.cluster, kSearchTimeout);
+  }
+
+  Status ListDatacenters() {
+    const StatusOr<PlaneEpochs::Sight> global = Read(added_.global, /*is_global=*/true);
+    if (!global.ok() || global->mark.id == 0) return global.status();
+    const cluster::KeySpace keys(options_.cluster, global->mark.id);
+    const auto records = BlockFor<std::vector<cluster::Record>>(kSearchTimeout, [&](auto done) {
+      added_.global.List(cluster::Table::kControl, keys.Prefix("datacenter"), kSearchTimeout, done);
+    });
+    if (!records.ok()) return records.status();
+    for (const cluster::Record& record : *records) {
+      if (const auto name = keys.IdOf("datacenter", record.key); name.ok())
+        datacenters_.push_back(*name);
+    }
+    return absl::OkStatus();
+  }
+
+  StatusOr<std::string> FindThrough(cluster::ControlPlane& former) const {
+    for (const std::string& name : datacenters_) {
+      const auto other = VisitIfUsed(options_.cluster + "." + name);
+      if (!other.ok()) return other.status();
+      if (*other != nullptr) return "";
+    }
+    const StatusOr<cluster::Record> note =
+        ReadControl(former, cluster::internal::StateStoreNoteKey(options_.cluster), kSearchTimeout);
+    if (!note.ok()) return note.status();
+    if (note->revision != 0) return "DATABASE_URL";
+    const StatusOr<bool> has_states = HasStates(former, options_.cluster, kSearchTimeout);
+    if (!has_states.ok()) return has_states.status();
+    if (!*has_states) return "";
+    return support::HideSecrets(options_.control_plane) +
+           (added_.database != nullptr ? " --to DATABASE_URL" : "");
+  }
+
+  // Global states have the same place as the former ones, so a database that may have those proves nothing.
+  bool DatabaseShowsStates() const {
+    if (added_.database == nullptr || !datacenters_.empty()) return false;
+    const StatusOr<StateDatabase> former = StateDatabase::Open({.url = options_.state_store,
+                                                                .place = options_.cluster,
+                                                                .timeout = kSearchTimeout,
+                                                                .logger = &NullLogger(),
+                                                                .creates = false});
+    return former.ok() && former->name != added_.global_database &&
+           CatalogHasStates(*former->catalog).value_or(false);
+  }
+
+  bool FolderShowsStates() const {
+    if (options_.data.empty()) return false;
+    const std::string stem =
+        options_.data + "/control_plane." + cluster::EscapeKeyToken(options_.cluster);
+    const auto shares_folder = [&](const std::string& name) {
+      std::error_code ignored;
+      return std::filesystem::exists(stem + "." + cluster::EscapeKeyToken(name) + ".census",
+                                     ignored);
+    };
+    if (std::ranges::any_of(datacenters_, shares_folder)) return false;
+    const auto file = CensusFile::Open(stem + ".census", NullLogger());
+    return file.ok() && (*file)->found().records > 0;
+  }
+
+  const AddedDatacenter& added_;
+  const ClusterNodeOptions& options_ = added_.options;
+  Executor& executor_;
+  std::vector<std::string> datacenters_;  // that the global control plane knows
+};
+
+}  // namespace
+
+Status AddedDatacenter::Confirm() const {
+  const auto thread = remoting::AsioIo::Start({.name = "quern-store", .spin = Duration::zero()});
+  if (!thread.ok()) return thread.status();
+  const Time deadline = TimeAfter(SystemClock().Now(), options.join_timeout);
+  StatusOr<std::string> store;
+  for (;; PauseThread(kSearchPause)) {
+    store = FormerStateSearch(*this, **thread).Run();
+    if (store.ok()) break;
+    if (SystemClock().Now() < deadline) continue;
+    return absl::UnavailableError(OptionName("datacenter") +
+                                  ": cannot check whether this setting hides state: " +
+                                  std::string(store.status().message()));
+  }
+  if (store->empty()) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      OptionName("datacenter") +
+      ": the cluster has state from before it had datacenters, which this setting would hide. Stop "
+      "all nodes, and run: quern migrate --cluster " +
+      options.cluster + " --into-datacenter " + options.datacenter + " --from " + *store +
+      "; if another datacenter has that state, or to start without it, set "
+      "QUERN_RECOVER_CONTROL_PLANE=yes once");
+}
+
+}  // namespace quern::internal
