@@ -8,6 +8,8 @@
 #include <gtest/gtest.h>
 
 #include "../cluster/nats_test_server.h"
+#include "quern/channel/jetstream_store.h"
+#include "quern/channel/topics.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster_node.h"
 #include "quern/quern.h"
@@ -168,6 +170,74 @@ TEST_F(StartChecksTest, ADatacenterThatHasRunStartsBesideOldRecords) {
   ASSERT_EQ(Add(Options("a", own_), 5), 5);
 
   EXPECT_EQ(Try(Options("a", own_, "eu")), "OK");
+}
+
+class StoppedSubscriptionTest : public ::testing::Test {
+ protected:
+  // Each of these two has a store of its own, as a new process has.
+  void Publish(int first, int last) {
+    Topics topics;
+    ASSERT_TRUE(topics.SetDurableStore(JetStreamStore({.url = server_->url()}).value()).ok());
+    for (int value = first; value <= last; ++value) {
+      ASSERT_TRUE(topics.Publish("t", value, {.timeout = 60s, .durable = true}).ok());
+    }
+  }
+  std::vector<int> ReceiveUpTo(int last) {
+    Topics topics;
+    EXPECT_TRUE(topics.SetDurableStore(JetStreamStore({.url = server_->url()}).value()).ok());
+    const auto news =
+        topics.Subscribe<int>("t", {.replay = Replay::FromSequence(1), .name = "reader"}).value();
+    std::vector<int> values;
+    while (values.empty() || values.back() != last)
+      values.push_back(news.Receive(60s).value().value);
+    news.Ack();
+    return values;
+  }
+
+  // Passes the folder of the log's stream to `change` while the server is stopped.
+  void ChangeLog(const std::function<void(const std::filesystem::path&)>& change) {
+    server_.reset();
+    std::filesystem::path log;
+    for (const auto& stream :
+         std::filesystem::directory_iterator(folder_.path() + "/server/jetstream/$G/streams")) {
+      if (stream.path().filename().string().find("positions") == std::string::npos) log = stream;
+    }
+    change(log);
+    server_ = StartServer();
+  }
+  std::unique_ptr<cluster::NatsServer> StartServer() const {
+    return cluster::NatsServer::Start({.data_folder = folder_.path() + "/server"}).value();
+  }
+
+  const TempFolder folder_;
+  std::unique_ptr<cluster::NatsServer> server_ = StartServer();
+};
+
+TEST_F(StoppedSubscriptionTest, GetsAllThatWasPublishedSinceItsLogWentBack) {
+  const std::string backup = folder_.path() + "/backup";
+  Publish(1, 2);
+  ChangeLog([&](const auto& log) { copy(log, backup, std::filesystem::copy_options::recursive); });
+  Publish(3, 4);
+  ASSERT_EQ(ReceiveUpTo(4), std::vector({1, 2, 3, 4}));
+
+  ChangeLog([&](const auto& log) {
+    std::filesystem::remove_all(log);
+    std::filesystem::rename(backup, log);
+  });
+  Publish(5, 8);
+
+  EXPECT_EQ(ReceiveUpTo(7), std::vector({5, 6, 7}));
+  EXPECT_EQ(ReceiveUpTo(8), std::vector({8}));
+}
+
+TEST_F(StoppedSubscriptionTest, GetsAllThatWasPublishedSinceItsLogWasLost) {
+  Publish(1, 2);
+  ASSERT_EQ(ReceiveUpTo(2), std::vector({1, 2}));
+
+  ChangeLog([](const auto& log) { std::filesystem::remove_all(log); });
+  Publish(3, 5);
+
+  EXPECT_EQ(ReceiveUpTo(5), std::vector({3, 4, 5}));
 }
 
 }  // namespace

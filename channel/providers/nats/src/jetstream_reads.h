@@ -1,7 +1,7 @@
 // Reads logs. A reader keeps only a sequence, which means something else once the server has lost
 // records and gives their sequences to new ones. So the store keeps a bookmark for each reader: the
 // sequence and the time of a record at its position. A consumer does not survive such a loss, so the
-// bookmark is compared with the log before each new consumer is made.
+// bookmark is compared with the log before each new consumer is made. A saved position has one, too.
 //
 // For the client's loop.
 
@@ -33,12 +33,23 @@ class Reads {
   // Passes the sequence of the oldest record from `time` on to `then`, or else that of the next one.
   void Seek(const CallPtr& call, WallTime time, std::function<void(uint64_t)> then);
 
+  // Returns the bookmark to save with a position, as "SEQUENCE NANOSECONDS", or "" if none is known.
+  std::string BookmarkFor(const std::string& stream, const LogPosition& position);
+
+  // Passes a saved position to `then`, or the first new record if the log has gone back behind it.
+  void Resume(const CallPtr& call, const LogPosition& position, const std::string& bookmark,
+              const std::function<void(uint64_t)>& then);
+
  private:
   // The record before a reader's position, or a later one.
   struct Bookmark {
     uint64_t sequence = 0;  // 0: the log was empty
     WallTime stored_at{};
     Time kept_since{};
+  };
+  struct Saved {
+    uint64_t next = 0;
+    Bookmark bookmark;
   };
   struct Read {
     std::string stream;
@@ -52,8 +63,12 @@ class Reads {
   static std::string Key(const Read& read, uint64_t next);
 
   void Attempt(const CallPtr& call, const ReadPtr& read);
-  void CheckBookmark(const CallPtr& call, const ReadPtr& read);
-  void Rewind(const CallPtr& call, const ReadPtr& read, uint64_t next);
+  // Passes the sequence at which a reader continues to `then`. That is `from`, unless records were lost.
+  void CheckBookmark(const CallPtr& call, const Bookmark& mark, uint64_t from,
+                     const std::function<void(uint64_t)>& then);
+  // Note a record that the server has just shown, and return it.
+  Bookmark Saw(const std::string& stream, const Bookmark& record);
+  Bookmark SawEnd(const std::string& stream, const Answer& info);
   void OpenConsumer(const CallPtr& call, const ReadPtr& read);
   void Pull(const CallPtr& call, const ReadPtr& read, const PullerPtr& puller);
   void Complete(const CallPtr& call, const ReadPtr& read, const PullerPtr& puller,
@@ -66,6 +81,8 @@ class Reads {
   const Clock& clock_;
   Logger& logger_;
   std::multimap<std::string, Bookmark> bookmarks_;  // of the readers that have no call in progress
+  std::map<std::string, Bookmark> newest_;          // by stream
+  std::map<std::string, Saved> saved_;              // by stream and subscriber
   bool has_large_records_ = false;                  // a reader has had one above kRereadBytesMax
 };
 

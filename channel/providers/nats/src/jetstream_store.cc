@@ -233,27 +233,35 @@ class Store final : public DurableStore {
                       const StatusDone& done) override {
     const CallPtr first = NewCall(log, timeout, done);
     first->needs = {layout_.Positions(log)};
-    const Request write{.subject = first->needs[0].name + "." + Token(position.subscriber),
-                        .payload = EncodeRecord(
-                            {.bytes = std::to_string(position.next), .topic = position.pattern}),
-                        .writes = true};
-    first->attempt = [=, this](const CallPtr& call) { Last(call, write, done, Succeeded); };
+    first->attempt = [=, this, records = layout_.Records(log).name](const CallPtr& call) {
+      DurableRecord record{.bytes = std::to_string(position.next), .topic = position.pattern};
+      // Without a pattern, the number may be no sequence.
+      if (!position.pattern.empty()) record.id = reads_->BookmarkFor(records, position);
+      const Request write{.subject = call->needs[0].name + "." + Token(position.subscriber),
+                          .payload = EncodeRecord(std::move(record)),
+                          .writes = true};
+      Last(call, write, done, Succeeded);
+    };
     Start(first, CheckSubscriber(log, position.subscriber));
   }
 
   void LoadPosition(const LogSpec& log, std::string subscriber, Duration timeout,
                     Done<uint64_t> done) override {
     const CallPtr first = NewCall(log, timeout, done);
-    first->needs = {layout_.Positions(log)};
-    const Request read = GetMessage(
-        first->needs[0],
-        absl::StrCat(R"("last_by_subj":")", first->needs[0].name, ".", Token(subscriber), "\""));
+    const Resource& positions = first->needs.emplace_back(layout_.Positions(log));
+    const Request read = GetMessage(positions, absl::StrCat(R"("last_by_subj":")", positions.name,
+                                                            ".", Token(subscriber), "\""));
     first->attempt = [=, this](const CallPtr& call) {
-      Last(call, read, done, [=](const Answer& found) -> StatusOr<uint64_t> {
-        uint64_t next = 0;
-        if (!found.error.ok() || absl::SimpleAtoi(found.message.record.bytes, &next)) return next;
-        return absl::DataLossError("the position of " + durable::Quote(subscriber) +
-                                   " is malformed");
+      const auto finish = [=, this](const StatusOr<uint64_t>& next) {
+        calls_->Finish(call);
+        done(next);
+      };
+      calls_->Ask(call, read, [=, this](const Answer& found) {
+        LogPosition saved{.subscriber = subscriber, .next = 0};
+        if (!found.error.ok() || absl::SimpleAtoi(found.message.record.bytes, &saved.next))
+          return reads_->Resume(call, saved, found.message.record.id, finish);
+        finish(
+            absl::DataLossError("the position of " + durable::Quote(subscriber) + " is malformed"));
       });
     };
     Start(first, CheckSubscriber(log, subscriber));
