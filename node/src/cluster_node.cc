@@ -150,7 +150,8 @@ class ClusterNode::Impl {
   internal::SeparateStores stores_{options_, *logger_};
   internal::HomeStates home_states_;
   internal::NodeGuards guards_{options_, *logger_};
-  std::unique_ptr<internal::MembersFile> members_file_;  // may be null
+  std::unique_ptr<internal::MembersFile> members_file_;   // may be null
+  std::unique_ptr<internal::MembersFile> gateways_file_;  // likewise
   internal::NodeWire wire_{security_.client_rules};
   std::unique_ptr<System> system_;
   std::unique_ptr<MembershipKeeper> membership_;
@@ -268,7 +269,11 @@ Status ClusterNode::Impl::AskLastMembers() {
   node.logger = logger_;
   node.wire = options_.wire;
   auto file = internal::MembersFile::Open(options_.data, node);
-  if (file.ok()) members_file_.swap(*file);
+  if (!file.ok()) return file.status();
+  members_file_.swap(*file);
+  if (global_ == nullptr) return absl::OkStatus();
+  file = internal::MembersFile::Open(options_.data, node, global_.get());
+  if (file.ok()) gateways_file_.swap(*file);
   return file.status();
 }
 
@@ -365,16 +370,14 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() const {
 Status ClusterNode::Impl::StartAdminPort() {
   auto thread = remoting::AsioIo::Start({.name = "quern-member", .spin = Duration::zero()});
   if (!thread.ok()) return thread.status();
-  const auto keep = [this](const cluster::ViewInfo& view) {
-    if (members_file_ != nullptr) members_file_->Keep(view);
-  };
   membership_ = std::make_unique<MembershipKeeper>(
       *system_, wire_,
       MembershipKeeper::Options{.node = NodeOptions(),
                                 .after_eviction = options_.after_eviction,
                                 .exit_after = std::min(kExitAfter, options_.system.stop_timeout),
                                 .recovers = options_.recover_control_plane,
-                                .on_view = keep},
+                                .members_file = members_file_.get(),
+                                .gateways_file = gateways_file_.get()},
       *std::move(thread));
   admin_host_ = std::make_unique<internal::AdminHost>(options_, *source_, *membership_, wire_);
   auto server = admin_host_->StartServer(*system_, rows_);

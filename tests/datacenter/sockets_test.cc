@@ -120,6 +120,7 @@ class GlobalMarkTest : public DatacenterSocketsTest {
     options.cluster.records = options.cluster.leases = own != nullptr ? own : &own_;
     options.cluster.logger = &NullLogger();
     options.global = &global;
+    if (own != nullptr) options.cluster.store = {1, 1};  // as in a rejoin, which asks no gateway
     options.homes.recovers = recovers_;
     return Node::Start(system, options);
   }

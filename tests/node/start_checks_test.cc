@@ -138,6 +138,17 @@ TEST_F(StartChecksTest, ACopyOfARunningDatacenterIsRefusedIfItsGatewaysCannotBeR
   EXPECT_THAT(Try(Options("b", other_, "eu")), HasSubstr("such as a, but renew no lease"));
 }
 
+TEST_F(StartChecksTest, ASecondGlobalControlPlaneIsRefusedWhileAnotherDatacenterRuns) {
+  const auto running = ClusterNode::Start(Options("a", own_, "us")).value();
+  ClusterNodeOptions options = WithFolder(Options("b", own_, "eu"));
+  for (int start = 0; start < 2; ++start) ASSERT_EQ(Try(options), "OK");
+
+  options.global_control_plane = other_.url();
+
+  EXPECT_THAT(Try(options),
+              AllOf(HasSubstr("global_control_plane"), HasSubstr("the member a runs at")));
+}
+
 int Add(const ClusterNodeOptions& options, int more) {
   return ClusterNode::Start(options).value()->Grain<TallyApi>("t").Ask(more, 60s).value();
 }

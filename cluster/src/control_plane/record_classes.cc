@@ -39,6 +39,8 @@ constexpr RecordClass kClasses[] = {
     {Place::kIncarnation, "home_memory", "a datacenter's memory of homes"},
     {Place::kIncarnation, "global_mark", "the mark of the global control plane", Backup::kLeftOut,
      Repair::kNone, Table::kLease},
+    {Place::kIncarnation, "store_probe", "the probe of a node that starts", Backup::kLeftOut,
+     Repair::kNone, Table::kLease},
     {Place::kIncarnation, "lock_session", "the session of a holder of locks"},
     {Place::kIncarnation, "lock", "a lock", Backup::kLeftOut, Repair::kLock},
     {Place::kIncarnation, "lock_queue", "the queue of a lock"},

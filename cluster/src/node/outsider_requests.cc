@@ -53,13 +53,13 @@ Duration ChangeAfter(const NodeOptions& options) {
   return lacks ? options.lease.length / 5 * 3 : Duration::zero();
 }
 
-void AnswerStoreProbe(NodeContext& node, const remoting::ProcessId& asker,
+void AnswerStoreProbe(NodeContext& node, ControlPlane& plane, const remoting::ProcessId& asker,
                       const remoting::NetworkHandler::ReplySystem& reply) {
   const auto answer = [reply](const StatusOr<Record>& read) {
     read.ok() ? reply(remoting::SystemBody{.type = kStoreProbeType}) : reply(read.status());
   };
-  node.options.records->Get(Table::kLease, StoreProbeKey(node.options.cluster_id, asker),
-                            kOutsiderPatience, node.scoped_io->Wrap<StatusOr<Record>>(answer));
+  plane.Get(Table::kLease, StoreProbeKey(node.options.cluster_id, asker), kOutsiderPatience,
+            node.scoped_io->Wrap<StatusOr<Record>>(answer));
 }
 
 }  // namespace
@@ -71,8 +71,10 @@ void AnswerOutsider(NodeContext& node, const LocateFunction& locate,
   if (body.type == v1::LocateRequest::descriptor()->full_name()) {
     return LocateForOutsider(locate, *options.clock, body, reply);
   }
-  if (body.type == kStoreProbeType && reply && from.client_role.empty()) {
-    return AnswerStoreProbe(node, from.process_id, reply);
+  const bool is_global = options.extension != nullptr && body.type == kGlobalStoreProbeType;
+  if ((is_global || body.type == kStoreProbeType) && reply && from.client_role.empty()) {
+    ControlPlane& plane = is_global ? options.extension->global_plane() : *options.records;
+    return AnswerStoreProbe(node, plane, from.process_id, reply);
   }
   const bool is_lookup = options.extension != nullptr && IsLookupRequest(body.type);
   if ((is_lookup || IsMembersRequest(body.type)) && reply) {

@@ -34,7 +34,8 @@ struct RunningMember {
 // A client of the cluster that asks nodes for their view, and to read its store probe.
 class MemberSurvey final : private remoting::NetworkHandler {
  public:
-  explicit MemberSurvey(const NodeOptions& options) : options_(options) {}
+  MemberSurvey(const NodeOptions& options, ControlPlane* global)
+      : options_(options), global_(global) {}
   ~MemberSurvey() override {
     if (io_ == nullptr) return;
     io_->Run([this] {
@@ -80,6 +81,7 @@ class MemberSurvey final : private remoting::NetworkHandler {
 
   // Returns true if the probe was stored before the last Run() asked for it.
   bool has_probe() const { return has_probe_; }
+  bool is_global() const { return global_ != nullptr; }
 
  private:
   struct Round {
@@ -98,9 +100,10 @@ class MemberSurvey final : private remoting::NetworkHandler {
 
   // Each round writes it, because the control plane may have been replaced since the last one.
   void WriteProbe() {
+    ControlPlane& plane = is_global() ? *global_ : *options_.leases;
     const auto result = quern::internal::BlockFor<CasResult>(kSurveyTimeout, [&](auto done) {
-      options_.leases->Create(Table::kLease, StoreProbeKey(options_.cluster_id, process_), "1",
-                              kSurveyTimeout, done);
+      plane.Create(Table::kLease, StoreProbeKey(options_.cluster_id, process_), "1", kSurveyTimeout,
+                   done);
     });
     has_probe_ = result.ok() && (result->outcome == CasOutcome::kApplied ||
                                  (result->outcome == CasOutcome::kRefused && !result->permanent));
@@ -112,11 +115,12 @@ class MemberSurvey final : private remoting::NetworkHandler {
       const ViewPtr view = ReadMembers(answer).value_or(nullptr);
       if (view == nullptr) return round->Add({});
       const auto member = std::ranges::find_if(view->members, [&](const Member& listed) {
-        return listed.address == address && of_this_datacenter_.contains(listed.process_id);
+        return listed.address == address && witnesses_.contains(listed.process_id);
       });
       if (member == view->members.end()) return round->Add({});
-      network_->CallSystem(member->peer(), {.type = kStoreProbeType}, kSurveyTimeout,
-                           [=](const StatusOr<remoting::SystemBody>& probe) {
+      network_->CallSystem(member->peer(),
+                           {.type = is_global() ? kGlobalStoreProbeType : kStoreProbeType},
+                           kSurveyTimeout, [=](const StatusOr<remoting::SystemBody>& probe) {
                              round->Add(RunningMember{*member, view, probe.status()});
                            });
     };
@@ -124,7 +128,7 @@ class MemberSurvey final : private remoting::NetworkHandler {
   }
 
   void OnSessionUp(const remoting::NodeIdentity& peer) override {
-    if (peer.datacenter == options_.datacenter) of_this_datacenter_.insert(peer.process_id);
+    if (is_global() || peer.datacenter == options_.datacenter) witnesses_.insert(peer.process_id);
   }
   void OnSessionDown(const remoting::SessionEnd&) override {}
   void OnUserMessage(const remoting::NodeIdentity&, remoting::UserMessage, ReplyUser) override {}
@@ -133,13 +137,14 @@ class MemberSurvey final : private remoting::NetworkHandler {
   Status AdmitPeer(const remoting::NodeIdentity&) override { return absl::OkStatus(); }
 
   const NodeOptions& options_;
+  ControlPlane* const global_;
   const remoting::ProcessId process_ = NewProcessId(SystemRandom());
   bool has_probe_ = false;
   std::unique_ptr<remoting::AsioIo> io_;
 
   // Used by that thread only.
   std::unique_ptr<remoting::Network> network_;
-  std::set<remoting::ProcessId> of_this_datacenter_;
+  std::set<remoting::ProcessId> witnesses_;  // the peers that should share the control plane
 };
 
 // Returns the view in the control plane, which is empty if there is none.
@@ -175,7 +180,8 @@ Status SurveyOnce(MemberSurvey& survey, const NodeOptions& options,
                   const std::vector<std::string>& addresses) {
   const std::vector<RunningMember> members = survey.Run(addresses);
   if (members.empty()) return absl::OkStatus();
-  const StatusOr<View> stored = ReadStoredView(options);
+  const StatusOr<View> stored =
+      survey.is_global() ? absl::AbortedError("it has no view") : ReadStoredView(options);
   for (const RunningMember& running : members) {
     const bool uses_another = survey.has_probe() && absl::IsNotFound(running.probe);
     if (!uses_another && !(stored.ok() && HasForgotten(*stored, running))) continue;
@@ -191,10 +197,11 @@ Status SurveyOnce(MemberSurvey& survey, const NodeOptions& options,
 
 }  // namespace
 
-Status CheckRunningMembers(const NodeOptions& options, const std::vector<std::string>& addresses) {
+Status CheckRunningMembers(const NodeOptions& options, const std::vector<std::string>& addresses,
+                           ControlPlane* global) {
   if (addresses.empty() || options.records == nullptr || options.leases == nullptr)
     return absl::OkStatus();
-  MemberSurvey survey(options);
+  MemberSurvey survey(options, global);
   if (!survey.Start().ok())
     return absl::OkStatus();  // the node fails likewise, and names the option
   const Time began = SystemClock().Now();

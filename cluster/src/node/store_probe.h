@@ -13,6 +13,7 @@
 namespace quern::cluster {
 
 inline constexpr char kStoreProbeType[] = "quern.cluster.StoreProbe";
+inline constexpr char kGlobalStoreProbeType[] = "quern.cluster.GlobalStoreProbe";
 
 // Returns the key in Table::kLease, where the record expires.
 inline std::string StoreProbeKey(const std::string& cluster, const remoting::ProcessId& asker) {

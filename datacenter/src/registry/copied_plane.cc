@@ -55,14 +55,14 @@ Status CheckCopiedPlane(const NodeOptions& options) {
   // The start of the cluster's node refuses such options, and names them.
   if (node.records == nullptr || node.cluster_id.empty() || !node.lease.Validate().ok())
     return absl::OkStatus();
+  if (node.store.id != 0) return absl::OkStatus();  // a StoreRecovery has examined it
   const Duration timeout = SaturatingMultiply(node.lease.renew_timeout, kCopyRenewals);
   cluster::v1::StoreIncarnation own;
   cluster::v1::StoreIncarnation global;
   v1::Datacenter record;
-  // The RecordAuthor refuses a control plane with another id.
   const std::string key = cluster::StoreIncarnationKey(node.cluster_id);
-  if (!Read(*node.records, cluster::Table::kControl, key, timeout, own).ok() || own.id() == 0 ||
-      !ReadOwnRecord(options, timeout, global, record).ok() || record.store_id() != own.id() ||
+  if (!Read(*node.records, cluster::Table::kControl, key, timeout, own).ok() ||
+      !ReadOwnRecord(options, timeout, global, record).ok() || record.gateways().empty() ||
       record.state() == v1::Datacenter::STATE_INACTIVE) {
     return absl::OkStatus();
   }
@@ -75,8 +75,17 @@ Status CheckCopiedPlane(const NodeOptions& options) {
   std::vector<std::string> gateways;
   for (const v1::Endpoint& gateway : record.gateways()) gateways.push_back(gateway.address());
   const Status asked = cluster::internal::CheckRunningMembers(node, gateways);
-  if (absl::IsFailedPrecondition(asked)) return refusal(std::string(asked.message()));
-  if (!AdvancesAlone(options, record, timeout)) return absl::OkStatus();
+  const bool is_copy = record.store_id() == own.id();
+  if (absl::IsFailedPrecondition(asked)) {
+    const std::string why(asked.message());
+    if (is_copy) return refusal(why);
+    return WithCause(
+        absl::AlreadyExistsError("join " + node.datacenter + ": another cluster at " +
+                                 gateways.front() + " has the name of this datacenter: " + why),
+        quern::internal::ErrorCause::kOption, "datacenter");
+  }
+  // With another id, the wait for the datacenter's record notices members that cannot be reached.
+  if (!is_copy || !AdvancesAlone(options, record, timeout)) return absl::OkStatus();
   return refusal("nodes of this datacenter run, such as " + record.author_node_id() +
                  ", but renew no lease in this node's control plane, which may be a copy of "
                  "theirs. Give all nodes the same one, or stop the others first");

@@ -11,6 +11,7 @@ namespace quern::datacenter {
 // Call it before CheckGlobalMark(), which writes the mark. Blocks the thread, before a refusal for three
 // renewals. A control plane that does not answer is left to the join, which reports it.
 //   FAILED_PRECONDITION  The running nodes of the datacenter do not use this node's control plane.
+//   ALREADY_EXISTS       The same, and it is no copy of theirs.
 Status CheckCopiedPlane(const NodeOptions& options);
 
 }  // namespace quern::datacenter

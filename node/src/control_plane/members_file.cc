@@ -13,24 +13,26 @@
 namespace quern::internal {
 namespace {
 
-// The file has the members that joined first. One answer is enough.
+// The file has only so many addresses, because one answer is enough.
 constexpr size_t kMembersKeptMax = 16;
 
 }  // namespace
 
 StatusOr<std::unique_ptr<MembersFile>> MembersFile::Open(const std::string& folder,
-                                                         const cluster::NodeOptions& node) {
-  std::string path = folder + "/control_plane." + cluster::EscapeKeyToken(node.cluster_id);
+                                                         const cluster::NodeOptions& node,
+                                                         cluster::ControlPlane* global) {
+  const std::string option = global != nullptr ? "global_control_plane" : "control_plane";
+  std::string path = folder + "/" + option + "." + cluster::EscapeKeyToken(node.cluster_id);
   if (!node.datacenter.empty()) path += "." + cluster::EscapeKeyToken(node.datacenter);
   path += ".members";
   std::vector<std::string> addresses =
       absl::StrSplit(ReadSmallFile(path).value_or(""), '\n', absl::SkipEmpty());
   addresses.resize(std::min(addresses.size(), kMembersKeptMax));
-  if (const Status same = cluster::internal::CheckRunningMembers(node, addresses); !same.ok()) {
+  if (const Status same = cluster::internal::CheckRunningMembers(node, addresses, global);
+      !same.ok()) {
     const std::string advice =
         absl::IsFailedPrecondition(same) ? "; for a separate cluster, remove " + path : "";
-    return Status(same.code(),
-                  OptionName("control_plane") + ": " + std::string(same.message()) + advice);
+    return Status(same.code(), OptionName(option) + ": " + std::string(same.message()) + advice);
   }
   auto thread = remoting::AsioIo::Start({.name = "quern-members", .spin = Duration::zero()});
   if (!thread.ok()) return thread.status();
@@ -43,12 +45,11 @@ MembersFile::~MembersFile() {
   thread_->Stop();
 }
 
-void MembersFile::Keep(const cluster::ViewInfo& view) {
+void MembersFile::Keep(const std::vector<std::string>& addresses) {
   std::string text;
-  for (size_t i = 0; i < std::min(view.members.size(), kMembersKeptMax); ++i) {
-    text += view.members[i].address.address + "\n";
+  for (size_t i = 0; i < std::min(addresses.size(), kMembersKeptMax); ++i) {
+    text += addresses[i] + "\n";
   }
-  if (text.empty()) return;
   thread_->Post([this, text] {
     pending_ = text;
     thread_->Post([this] { WritePending(); });  // views that have queued up share one write

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "quern/cluster/node.h"
 #include "quern/remoting/asio_io.h"
@@ -16,9 +17,10 @@ namespace quern::internal {
 class MembersFile {
  public:
   // Reads the file of that node in `folder`, if there is one, and asks its members. Blocks the thread, and
-  // fails as CheckRunningMembers().
+  // fails as CheckRunningMembers(). With `global`, it is the file of the other datacenters' gateways.
   static StatusOr<std::unique_ptr<MembersFile>> Open(const std::string& folder,
-                                                     const cluster::NodeOptions& node);
+                                                     const cluster::NodeOptions& node,
+                                                     cluster::ControlPlane* global = nullptr);
 
   // Writes what is pending. Blocks the thread.
   ~MembersFile();
@@ -26,7 +28,7 @@ class MembersFile {
   MembersFile& operator=(const MembersFile&) = delete;
 
   // Replaces the file on a thread of its own. A failure is logged. Never waits.
-  void Keep(const cluster::ViewInfo& view);
+  void Keep(const std::vector<std::string>& addresses);
 
  private:
   MembersFile(std::string path, Logger& logger, std::unique_ptr<remoting::AsioIo> thread)

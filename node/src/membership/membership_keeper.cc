@@ -29,6 +29,26 @@ constexpr Duration kTimeToAnnounce = std::chrono::seconds(2);
 // thread does not. Limiting each sleep bounds the difference.
 constexpr Duration kSleepMax = std::chrono::minutes(1);
 
+void KeepMembers(const cluster::ViewInfo& view, MembersFile& file) {
+  std::vector<std::string> addresses;
+  addresses.reserve(view.members.size());
+  for (const cluster::MemberInfo& member : view.members)
+    addresses.push_back(member.address.address);
+  if (!addresses.empty()) file.Keep(addresses);
+}
+
+// A registry that knows no other datacenter may not have read them yet, so the file stays.
+void KeepGateways(const datacenter::Registry& registry, const std::string& own, MembersFile& file) {
+  const auto all = registry.All();
+  std::vector<std::string> addresses;
+  for (const auto& other : all) {
+    if (other.id == own) continue;
+    for (const remoting::PeerAddress& gateway : other.gateways)
+      addresses.push_back(gateway.address);
+  }
+  if (all.size() > 1) file.Keep(addresses);
+}
+
 }  // namespace
 
 MembershipKeeper::MembershipKeeper(System& system, NodeWire& wire, Options options,
@@ -106,6 +126,12 @@ Status MembershipKeeper::Start(Duration timeout) {
     auto started = datacenter::Node::Start(system_, std::move(options));
     if (!started.ok()) return started.status();
     joined_.datacenter = *std::move(started);
+    if (options_.gateways_file != nullptr) {
+      datacenter::Registry* const registry = joined_.datacenter->registry();
+      registry->Observe([this, registry] {
+        KeepGateways(*registry, options_.node.cluster.datacenter, *options_.gateways_file);
+      });
+    }
   }
   cluster::Node& node =
       joined_.datacenter != nullptr ? joined_.datacenter->cluster() : *joined_.cluster;
@@ -124,7 +150,7 @@ Status MembershipKeeper::Start(Duration timeout) {
 }
 
 void MembershipKeeper::OnView(const cluster::ViewInfo& view) {
-  if (options_.on_view) options_.on_view(view);
+  if (options_.members_file != nullptr) KeepMembers(view, *options_.members_file);
   std::vector<cluster::MemberInfo> members;
   bool departs = false;
   bool others_leave = false;

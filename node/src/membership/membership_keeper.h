@@ -20,6 +20,7 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "control_plane/members_file.h"
 #include "quern/admin/server.h"
 #include "quern/cluster/node.h"
 #include "quern/cluster/store_recovery.h"
@@ -39,7 +40,9 @@ class MembershipKeeper {
     // For AfterEviction::kExit: ends the process after this time if the program does not stop.
     Duration exit_after = Duration::max();
     bool recovers = false;  // as ClusterNodeOptions::recover_control_plane
-    std::function<void(const cluster::ViewInfo&)> on_view = nullptr;  // must not block
+    // These keep the members, and the gateways of the other datacenters. They may be null.
+    MembersFile* members_file = nullptr;
+    MembersFile* gateways_file = nullptr;
   };
 
   // The system, the wire and the objects that the options refer to must outlive the keeper.

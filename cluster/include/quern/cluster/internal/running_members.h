@@ -14,9 +14,11 @@ namespace quern::cluster::internal {
 
 // Asks the nodes at `addresses`, before the node with these options starts. Silence is no evidence, so it
 // passes. Blocks the thread, before a refusal for three renewals.
+// With `global`, the nodes are of other datacenters, and only that control plane is compared.
 //   FAILED_PRECONDITION  A member runs that this node's control plane does not know, or it uses another one.
 //   other codes          Members run, and the control plane has not answered within the timeout for joining.
-Status CheckRunningMembers(const NodeOptions& options, const std::vector<std::string>& addresses);
+Status CheckRunningMembers(const NodeOptions& options, const std::vector<std::string>& addresses,
+                           ControlPlane* global = nullptr);
 
 }  // namespace quern::cluster::internal
 
