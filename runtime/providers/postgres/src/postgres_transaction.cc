@@ -29,7 +29,7 @@ class StateTransaction {
         cluster_(std::move(cluster)),
         timeout_(timeout) {}
 
-  Status Begin() { return ErrorOf(RunScript("BEGIN")); }
+  Status Begin() { return ErrorOf(RunScript(std::string("BEGIN; ") + kNoTransactionTimeout)); }
 
   Status Add(const StoredState& state) {
     if (internal::IsHistoryPart(state)) return AddPart(state);
