@@ -326,7 +326,6 @@ TEST_F(LockFaultTest, TheControlPlaneMayGoAwayAtEachStep) {
 
     EXPECT_TRUE(cluster().RunUntil([&] { return *done == 3; }, 10s)) << after.count();
     cluster().RunFor(1s);  // a write of the queue may still be repeated after the outage
-    cluster().RunFor(1s);  // a node may still have to give up its place in the queue
     EXPECT_THAT(Lock(0).TryAcquire(), IsOk());
   }
 }
