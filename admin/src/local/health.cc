@@ -35,17 +35,24 @@ HealthCheck CheckOwnStore(System& system, const Fitness& fitness) {
   std::string failure = FailureOfStore(system, cluster::internal::kOwnDatabase);
   if (failure.empty()) failure = FailureOfStore(system, cluster::internal::kOwnStore);
   return {"store", failure.empty(), "its store of grain state fails all calls: " + failure,
-          (fitness.NotShared() & cluster::internal::kLacksOwnDatabase) != 0 ? kMendOwnLink :
-       "If all nodes report this, start or repair the servers that hold the state: see `pg_isready`, "
-       "`nats stream report` or `etcdctl endpoint status`. Otherwise check this node's link to them. The node then continues by itself."};
+          (fitness.NotShared() & cluster::internal::kLacksOwnDatabase) != 0
+              ? kMendOwnLink
+              : "If all nodes report this, start or repair the servers that hold the state: see "
+                "`pg_isready`, "
+                "`nats stream report` or `etcdctl endpoint status`. Otherwise check this node's "
+                "link to them. The node then continues by itself."};
 }
 
 HealthCheck CheckGlobalStore(System& system, const Fitness& fitness) {
   const std::string failure = FailureOfStore(system, cluster::internal::kGlobalDatabase);
-  return {"global_store", failure.empty(), "the database of global grains fails all calls: " + failure,
-          (fitness.NotShared() & cluster::internal::kLacksGlobalDatabase) != 0 ? kMendOwnLink :
-       "If all datacenters report this, start or repair the server of QUERN_GLOBAL_STATE_STORE. "
-       "Otherwise mend this datacenter's link to it; until then its homes fail over to a successor."};
+  return {"global_store", failure.empty(),
+          "the database of global grains fails all calls: " + failure,
+          (fitness.NotShared() & cluster::internal::kLacksGlobalDatabase) != 0
+              ? kMendOwnLink
+              : "If all datacenters report this, start or repair the server of "
+                "QUERN_GLOBAL_STATE_STORE. "
+                "Otherwise mend this datacenter's link to it; until then its homes fail over to a "
+                "successor."};
 }
 
 HealthCheck CheckNotDrained(std::string_view state, const Fitness& fitness) {
@@ -53,9 +60,11 @@ HealthCheck CheckNotDrained(std::string_view state, const Fitness& fitness) {
     return {"not_drained", state != "drained", "the node is drained",
             "Stop it, or let it take grains again with: quern drain --undo NODE"};
   }
-  return {"not_drained", state != "drained",
-          "the node has drained itself; the cause: " + cluster::internal::DescribeImpairments(fitness.drained_for()),
-          "It takes grains again a few leases after the cause has ended, and later after a relapse."};
+  return {
+      "not_drained", state != "drained",
+      "the node has drained itself; the cause: " +
+          cluster::internal::DescribeImpairments(fitness.drained_for()),
+      "It takes grains again a few leases after the cause has ended, and later after a relapse."};
 }
 
 }  // namespace

@@ -402,7 +402,8 @@ void Joiner::BecomeActive() {
     if (absl::IsUnavailable(status) && TimeLeft() > Duration::zero()) return BecomeActive();
     End(status);
   };
-  views_.SetOwnState(joins_drained_ ? v1::MEMBER_STATE_LEAVING : v1::MEMBER_STATE_ACTIVE, TimeLeft(), written, joins_drained_);
+  views_.SetOwnState(joins_drained_ ? v1::MEMBER_STATE_LEAVING : v1::MEMBER_STATE_ACTIVE,
+                     TimeLeft(), written, joins_drained_);
 }
 
 }  // namespace quern::cluster::internal

@@ -108,7 +108,7 @@ class Joiner {
   std::vector<Member> unconfirmed_;  // members that have not dialled back
   std::map<remoting::ProcessId, Reach> reached_;
   std::set<uint64_t> attempted_;  // versions of the view in which it has tried to enter
-  bool joins_drained_ = false;  // MembershipOptions::self was `drained`, so it gets no grains
+  bool joins_drained_ = false;    // MembershipOptions::self was `drained`, so it gets no grains
   bool activating_ = false;
 };
 

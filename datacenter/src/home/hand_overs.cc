@@ -32,7 +32,8 @@ bool HandOvers::IsQuiet(uint64_t term) const {
 }
 
 std::string HandOvers::FindRescuer(const Succession& succession) {
-  if (!context_.port.NodeFitness().AllLackGlobalDatabase(context_.options.failover_after)) return "";
+  if (!context_.port.NodeFitness().AllLackGlobalDatabase(context_.options.failover_after))
+    return "";
   std::string heir = succession.FitHeirOf(context_.datacenter);
   if (!heir.empty() && heir != rescuer_) {
     context_.logger.Log(LogLevel::kWarn,

@@ -64,7 +64,8 @@ class HandOvers {
   HomeContext& context_;
   const Evacuation& evacuation_;
   const std::function<void()> progress_;
-  std::string rescuer_;  // takes the homes, because it reaches the global database and this one does not
+  std::string
+      rescuer_;  // takes the homes, because it reaches the global database and this one does not
   std::map<uint64_t, Move> moves_;  // by term
 };
 

@@ -29,7 +29,9 @@ struct SeenLease {
   bool AliveAt(Time now) const { return open() && now - changed < length() / 2; }
   // Return what its last writer has said about the global database. An older version says neither.
   bool fit() const { return !record.writer().empty() && record.fit_writer() == record.writer(); }
-  bool unfit() const { return !record.writer().empty() && record.unfit_writer() == record.writer(); }
+  bool unfit() const {
+    return !record.writer().empty() && record.unfit_writer() == record.writer();
+  }
 
   v1::HomeLease record{};
   uint64_t revision = 0;

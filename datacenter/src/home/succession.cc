@@ -73,7 +73,8 @@ std::vector<std::string> Succession::Heirs(std::string_view datacenter, Time ren
     if (name == datacenter || !CanHold(name)) return true;
     const SeenLease& lease = leases_.find(name)->second;
     // The first sight of a record is no renewal.
-    return renewed_since != Time::min() && lease.changed <= std::max(renewed_since, lease.alive_since);
+    return renewed_since != Time::min() &&
+           lease.changed <= std::max(renewed_since, lease.alive_since);
   });
   return order;
 }

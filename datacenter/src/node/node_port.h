@@ -118,7 +118,8 @@ class NodePort final : public HomePort {
   }
 
   System& system_;
-  const cluster::internal::FitnessReport& fitness_ = system_.Service<cluster::internal::FitnessReport>();
+  const cluster::internal::FitnessReport& fitness_ =
+      system_.Service<cluster::internal::FitnessReport>();
   remoting::Network& network_;
   const Registry& registry_;
   const MessageTable& messages_;

@@ -71,7 +71,8 @@ class FitnessTest : public ::testing::Test {
     int count = 0;
     for (int i = 0; i < kMeters; ++i) {
       const std::string key = std::to_string(i);
-      EXPECT_THAT(cluster_->system(caller).Grain<MeterApi>(key).Ask(int64_t{1}), IsOkAndHolds(calls_));
+      EXPECT_THAT(cluster_->system(caller).Grain<MeterApi>(key).Ask(int64_t{1}),
+                  IsOkAndHolds(calls_));
       count += cluster_->NodeOf({"meter", key}) == node ? 1 : 0;
     }
     return count;
@@ -270,9 +271,10 @@ TEST_F(FitnessTest, NoHomeMovesIfNoDatacenterReachesTheGlobalDatabase) {
 
 TEST_F(FitnessTest, AHomeWaitsForFailoverAfterAndSkipsASuccessorWithoutTheDatabase) {
   Start({.nodes = 1,
-         .configure = [](int number, ClusterNodeOptions& node) {
-           node.failover_after = number == 0 ? Duration(1min) : Duration::max();
-         },
+         .configure =
+             [](int number, ClusterNodeOptions& node) {
+               node.failover_after = number == 0 ? Duration(1min) : Duration::max();
+             },
          .datacenters = {"ap", "eu", "us"}});
 
   SetFails({0, 1}, kGlobalDatabase, true);
