@@ -256,6 +256,26 @@ TEST_F(PostgresSessionsTest, ASlowLoginSucceedsUnlessTheUrlLimitsIt) {
   EXPECT_THAT(limited.get(), StatusIs(Code::kUnavailable));
 }
 
+TEST_F(PostgresSessionsTest, AStandbyBehindPgBouncerIsRefusedOnlyUntilItsPromotion) {
+  Server standby({"fsync=off"}, &server_);
+  const Pooler pooler(standby);
+  const std::string pooled = Url(pooler.port());
+  const auto open = [](const std::string& url) {
+    return Connection::Open(Address::Parse({.url = url}).value());
+  };
+  const Time deadline = SystemClock().Now() + kPatience;
+  while (!open(pooled + "?target_session_attrs=any").ok()) ASSERT_LT(SystemClock().Now(), deadline);
+  EXPECT_THAT(open(pooled), StatusIs(Code::kUnavailable, HasSubstr("read-only")));
+  const auto primary = open(server_->url(standby.address() + "," + server_.address())).value();
+  EXPECT_EQ(RunSql(*primary, "SELECT pg_is_in_recovery()"), "f");
+
+  ASSERT_EQ(standby.Sql("SELECT pg_promote()"), "t");
+
+  const auto promoted = open(pooled);
+  ASSERT_THAT(promoted, IsOk());
+  EXPECT_EQ(RunSql(**promoted, "CREATE TABLE written ()"), "");
+}
+
 TEST_F(PostgresSessionsTest, BothEndsSendKeepalivesAndKeepGivenSettings) {
   ASSERT_EQ(server_.Sql("ALTER ROLE quern SET tcp_keepalives_interval = 7"), "");
 

@@ -87,6 +87,12 @@ Status ReadParameters(const std::string& url, Address& address) {
   return absl::OkStatus();
 }
 
+bool NamesOneHost(const Address& address) {
+  const auto host = address.parameters.find("host");
+  return host != address.parameters.end() && !host->second.empty() &&
+         host->second.find(',') == std::string::npos;
+}
+
 }  // namespace
 
 StatusOr<Address> Address::Parse(const PostgresStateStoreOptions& options) {
@@ -107,6 +113,10 @@ StatusOr<Address> Address::Parse(const PostgresStateStoreOptions& options) {
   if (Status read = ReadParameters(url, address); !read.ok()) return read;
   address.has_default_connect_timeout = !address.parameters.contains("connect_timeout") &&
                                         std::getenv("PGCONNECT_TIMEOUT") == nullptr;
+  address.checks_writable = NamesOneHost(address) &&
+                            !address.parameters.contains("target_session_attrs") &&
+                            std::getenv("PGTARGETSESSIONATTRS") == nullptr;
+  if (address.checks_writable) address.parameters["target_session_attrs"] = "any";
   for (const auto& [name, variable, value] : kDefaults) {
     if (variable == nullptr || std::getenv(variable) == nullptr)
       address.parameters.emplace(name, value);

@@ -31,6 +31,7 @@ struct Address {
   std::string schema;
   int connections = 0;
   bool has_default_connect_timeout = false;
+  bool checks_writable = false;  // Connection::Open() refuses a read-only server in place of libpq
   // A connection may outlive its address.
   std::shared_ptr<SharedByConnections> shared = std::make_shared<SharedByConnections>();
 };

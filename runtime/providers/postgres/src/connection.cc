@@ -132,12 +132,25 @@ StatusOr<std::unique_ptr<Connection>> Connection::Open(const Address& address, P
   PQsetNoticeReceiver(opened, &Connection::OnNotice, connection.get());
   Time began = SystemClock().Now();
   const auto left = [&] { return std::min(patience(), began + kSilenceMin - SystemClock().Now()); };
+  if (address.checks_writable) {
+    if (Status checked = connection->CheckWritable(left); !checked.ok()) return checked;
+    began = SystemClock().Now();
+  }
   if (Status set = connection->SetUpSession(left); !set.ok()) return set;
   began = SystemClock().Now();
   // The margin is for replays, projections and queries, which may be given up at the same time.
   if (Status ended = connection->EndAbandoned(address.connections + 3, left); !ended.ok())
     return ended;
   return connection;
+}
+
+// libpq relies on in_hot_standby in the greeting, which PgBouncer still replays after a promotion.
+Status Connection::CheckWritable(Patience patience) {
+  const Answer answer = RunScript("SHOW transaction_read_only", patience);
+  if (answer.outcome != Answer::Outcome::kCommitted) return absl::UnavailableError(answer.error);
+  if (answer.rows.size() == 1 && answer.rows.Bytes(0, 0) == "off") return absl::OkStatus();
+  return absl::UnavailableError(
+      "session is read-only: the server is a standby, or default_transaction_read_only is on");
 }
 
 // A server that refuses the statement is used as a pooler is.

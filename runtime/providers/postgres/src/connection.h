@@ -76,7 +76,8 @@ class Connection {
   using RowHandler = absl::FunctionRef<bool(const Rows&)>;
 
   // Connects as LogIn() does, and ends the server processes that earlier connections have left behind.
-  //   UNAVAILABLE  The message is libpq's, on one line, or says that too many of those processes remain.
+  //   UNAVAILABLE  The message is libpq's, on one line, or says that the server is read-only or that
+  //                too many of those processes remain.
   static StatusOr<std::unique_ptr<Connection>> Open(const Address& address, Patience patience);
   static StatusOr<std::unique_ptr<Connection>> Open(const Address& address) {
     return Open(address, [] { return Duration::max(); });
@@ -125,6 +126,7 @@ class Connection {
 
   static void OnNotice(void* self, const PGresult* notice);
 
+  Status CheckWritable(Patience patience);
   Status SetUpSession(Patience patience);
   Status EndAbandoned(int remaining_max, Patience patience);
   bool Send(const std::string& sql, std::span<const std::string> parameters);
