@@ -2,11 +2,12 @@
 
 import contextlib
 import os
+import pathlib
 import re
 import subprocess
 import unittest
 
-from backup_test import SERVERS, BackupTest, Bank, ask_jetstream, free_port, listens, states_in
+from backup_test import PASSWORD, SERVERS, BackupTest, Bank, ask_jetstream, free_port, listens, states_in
 from harness import ENVIRONMENT, PROGRAM, run, until
 
 LEASE = "3s"
@@ -44,6 +45,35 @@ class RecordsTest(BackupTest):
                     self.assertGreater(bank.do("token", 0), last)
                     self.assertEqual(bank.do("audit", 11), "10000")  # a noted loss would refuse the new account
                 self.assertNotIn("has lost", bank.log.read_text())
+
+    def test_a_store_with_a_noted_loss_is_saved_only_into_a_new_file(self) -> None:
+        foreign = {"CONTROL_PLANE_ID": "0123456789abcdef"}
+        for kind in ("sqlite", "postgres", "nats", "etcd"):
+            with self.subTest(kind):
+                self.setUp()
+                store = self.data() if kind == "sqlite" else getattr(SERVERS, kind)()
+                source = self.filled(store, DATA=self.data())
+                if kind == "postgres":
+                    subprocess.run(["psql", store, "-qc", f"CREATE USER reader PASSWORD '{PASSWORD}' IN ROLE pg_read_all_data"], check=True)
+                    source = store.replace("//bank:", "//reader:")
+                backup = ("backup", self.file, "--from", source)
+                rest = ("backup", self.data("rest.backup"), "--from", source)
+                self.quern(*backup)
+                good = pathlib.Path(self.file).read_bytes()
+                if kind == "sqlite":
+                    os.remove(self.data("data/state.db"))
+                elif kind == "postgres":
+                    subprocess.run(["psql", store, "-qc", f"DELETE FROM quern.grain_state WHERE cluster = '{self.name}'"], check=True)
+                with self.bank(store, DATA=self.data(), **(foreign if kind in ("nats", "etcd") else {})) as bank:
+                    self.assertIn("DATA_LOSS", bank.do("close", 11))
+
+                for command in (backup, (*backup, "--allow-inconsistent"), rest, ("migrate", "--from", store, "--to", self.data("new"))):
+                    self.refused("quern accept-loss", *command)
+
+                self.assertEqual(pathlib.Path(self.file).read_bytes(), good)
+                self.assertRegex(self.quern(*rest, "--allow-inconsistent"), "warning: .* has lost state")
+                self.quern("restore", self.file, "--to", store, "--replace")
+                self.assertNotIn("has lost", self.quern(*backup))
 
     def test_a_subscriber_resumes_at_its_position_in_a_log_with_gaps(self) -> None:
         source, target = SERVERS.nats(), SERVERS.nats("second")

@@ -33,6 +33,7 @@ quern_cc_library(
     epoch_marks.h
     finished_records.h
     nats_stream.h
+    noted_loss.h
     open_store.h
     parts.h
     plane_store.h
@@ -47,6 +48,7 @@ quern_cc_library(
     commands.cc
     control_records.cc
     finished_records.cc
+    noted_loss.cc
     open_store.cc
     parts.cc
     plane_store.cc

@@ -2,6 +2,8 @@
 
 #include "tools/commands.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <iostream>
 #include <optional>
@@ -258,7 +260,9 @@ int RunBackup(std::vector<std::string> arguments) {
   CommandLine line("backup", kBackupHelp);
   line.Add("FILE", &path);
   line.Add("--from", "STORE", kStoreHelp, &store);
-  line.Add("--allow-inconsistent", "on NATS, accepts states of different moments",
+  line.Add("--allow-inconsistent",
+           "on NATS, accepts states of different moments; for a new FILE, also a store that has "
+           "lost state",
            &allows_inconsistent);
   cluster.AddTo(line);
   if (const std::optional<int> code = line.Parse(std::move(arguments))) return *code;
@@ -268,6 +272,7 @@ int RunBackup(std::vector<std::string> arguments) {
   valid = from.ok() ? cluster.CheckCredentialsAreUsed({*from}) : from.status();
   if (!valid.ok()) return line.Refuse(std::string(valid.message()));
   if (from->states_only) from->plane.reset();
+  from->allows_loss = allows_inconsistent && access(path.c_str(), F_OK) != 0;
 
   StatusOr<BackupFile> file = BackupFile::Create(path);
   if (!file.ok()) return FailTransfer(Unchanged(file.status()));

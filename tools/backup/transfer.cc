@@ -13,6 +13,7 @@
 #include "quern/runtime/memory_state_catalog.h"
 #include "state/home_record.h"
 #include "tools/backup/control_records.h"
+#include "tools/backup/noted_loss.h"
 #include "tools/backup/plane_store.h"
 #include "tools/backup/progress.h"
 #include "tools/output/text.h"
@@ -30,6 +31,23 @@ Status Incomplete(const Store& store, const std::string& note, const std::string
   return absl::FailedPreconditionError(store.name() + " is incomplete, because a restore of " +
                                        note + " has not finished: repeat that command, or " +
                                        way_out);
+}
+
+// A copy has no note of the loss, so nodes would take it for complete.
+Status CheckNoLoss(const Store& store, const NotedLoss& noted, bool allows_loss) {
+  const StatusOr<std::string> loss = noted.Read();
+  if (!loss.ok() || loss->empty()) return loss.status();
+  const std::string problem = Printable(store.name() + " has lost state (" + *loss + ")");
+  if (!allows_loss) {
+    return absl::DataLossError(
+        problem +
+        ": run `quern restore` with an earlier backup, let the lost grains start empty with `quern "
+        "accept-loss`, or save what is left with `quern backup NEW_FILE --allow-inconsistent`");
+  }
+  std::cerr
+      << "quern: warning: " << problem
+      << ": this backup has only what is left, and after its restore the lost grains start empty\n";
+  return absl::OkStatus();
 }
 
 // Visits a global record without the version of its mirror, whose epochs mean nothing in another store. A
@@ -64,8 +82,10 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
   };
   Status status = read_jobs_and(RecordBackup::kPositions);
   if (!status.ok()) return status;
+  NotedLoss loss(from.states());
   const StatusOr<bool> one_moment =
       from.states().ReadMoment(must_agree, [&](const StoredState& state) {
+        loss.Add(state);
         if (must_agree && state.id == cluster::internal::RestoreNoteId()) {
           return Incomplete(from.states(), state.snapshot.data,
                             "save what it has with quern backup --allow-inconsistent");
@@ -79,6 +99,7 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
         return owner.global ? VisitGlobal(state, visit) : visit(state);
       });
   status = one_moment.status();
+  if (status.ok()) status = CheckNoLoss(from.states(), loss, data.allows_loss);
   if (status.ok()) status = read_jobs_and(RecordBackup::kLog);
   if (status.ok() && plane != nullptr && owner.global) status = plane->ReadHomes(visit);
   if (status.ok() && plane != nullptr) status = ReadControlRecords(*plane, visit);

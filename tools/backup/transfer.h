@@ -22,6 +22,7 @@ struct ClusterData {
   std::optional<StoreAddress> plane =
       {};                    // if `states` is PostgreSQL, and the control plane is known
   bool states_only = false;  // homes and jobs are neither read nor written
+  bool allows_loss = false;  // a loss that is not accepted causes only a warning
 };
 
 // The open stores of a ClusterData.
@@ -52,6 +53,7 @@ class OpenData {
 using RecordFilter = std::function<StatusOr<bool>(const StoredState&)>;
 
 // Fills a new file. `must_agree` as in Store::ReadMoment().
+//   DATA_LOSS  The store has a loss that is not accepted, and `data.allows_loss` is not set.
 StatusOr<BackupContents> WriteBackup(const ClusterData& data, const OpenData& from, bool must_agree,
                                      BackupFile& file, const RecordFilter& keeps = nullptr);
 
