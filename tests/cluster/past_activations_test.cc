@@ -29,5 +29,17 @@ TEST(EndedEpochsTest, ADroppedEntryRaisesTheMinimumForAllGrains) {
   }
 }
 
+TEST(EndedEpochsTest, TheMinimumOfOneHomeLeavesRoomForTheGrainsOfOthers) {
+  EndedEpochs ended(1);
+
+  ended.Add(GrainId("cart", "alice"), Epoch{.home_term = 9, .counter = 5});
+  ended.Add(GrainId("cart", "bob"), Epoch{.home_term = 9, .counter = 6});
+
+  for (const uint64_t term : {0U, 3U, 9U}) {
+    EXPECT_EQ(ended.Below(GrainId("cart", "carol"), term),
+              (Epoch{.home_term = term, .counter = 5}));
+  }
+}
+
 }  // namespace
 }  // namespace quern::cluster::internal

@@ -158,7 +158,7 @@ void ActivationHost::OnActivate(const remoting::NodeIdentity& from,
     found->second.settling.push_back([this, id = *id, order] { Answer(id, order); });
     return;
   }
-  const bool ended_before = epoch <= ended_.Below(*id) &&
+  const bool ended_before = epoch <= ended_.Below(*id, epoch.home_term) &&
                             !Injected(ProtocolFault::kForgetEndedEpochs) &&
                             !Injected(ProtocolFault::kMintSameEpoch);
   if (ended_before) {
@@ -333,7 +333,7 @@ void ActivationHost::Answer(const GrainId& id, const Order& order) const {
   if (found != hosted_.end()) {
     *answer.mutable_activation() = Describe(id, found->second);
   } else if (const Status* why = failed_.Find(id, order.epoch, core_.clock.Now()); why == nullptr) {
-    ToProto(ended_.Below(id), answer.mutable_refused_below());
+    ToProto(ended_.Below(id, order.epoch.home_term), answer.mutable_refused_below());
   } else if (order.reads_failure) {
     ToProto(*why, answer.mutable_failure());
   } else {

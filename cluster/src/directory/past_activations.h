@@ -2,7 +2,7 @@
 // drops its oldest entry.
 //
 //   ended.Add(id, epoch);
-//   if (order.epoch <= ended.Below(id)) Refuse(order);
+//   if (order.epoch <= ended.Below(id, order.epoch.home_term)) Refuse(order);
 //   failed.Add(id, {epoch, status, now + 5s});
 //   if (const Status* why = failed.Find(id, epoch, now)) ..
 
@@ -25,6 +25,8 @@ namespace quern::cluster::internal {
 // Epochs of ended activations. When the oldest entry is dropped, its epoch raises a minimum that
 // applies to all grains. Refusing an order that would have been fine costs the owner one more
 // attempt; accepting one that should be refused would break the directory's guarantee.
+//
+// The minimum has no term: an owner can raise its counter, but never the term of a grain's home.
 class EndedEpochs {
  public:
   explicit EndedEpochs(size_t max) : max_(max) {}
@@ -38,13 +40,18 @@ class EndedEpochs {
     order_.push_back(id);
     if (order_.size() <= max_) return;
     const auto oldest = by_id_.find(order_.front());
+    oldest->second.home_term = 0;
     floor_ = std::max(floor_, oldest->second);
     by_id_.erase(oldest);
     order_.pop_front();
   }
 
-  // An activation of `id` must have a higher epoch than this one.
-  Epoch Below(const GrainId& id) const { return std::max(Last(id), floor_); }
+  // An activation of `id` under that term must have a higher epoch than this one.
+  Epoch Below(const GrainId& id, uint64_t term = 0) const {
+    Epoch floor = floor_;
+    floor.home_term = term;
+    return std::max(Last(id), floor);
+  }
 
   // Returns the last epoch; zero when unknown.
   Epoch Last(const GrainId& id) const {
