@@ -16,7 +16,7 @@ from results import Results
 from row import Table
 
 MEASUREMENTS = (failover_rows.kill_on_one_machine, failover_rows.kill_between_machines, failover_rows.silent_partition,
-                node_rows.eager_grains, failover_rows.planned_leave, node_rows.asks, node_rows.activations,
+                node_rows.eager_grains, failover_rows.planned_leave, node_rows.asks, node_rows.ask_instructions, node_rows.activations,
                 lock_rows.locks_on_one_server, lock_rows.locks_on_three_servers)
 check = real_nodes.check
 

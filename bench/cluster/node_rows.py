@@ -14,6 +14,7 @@ from processes import Failure, Process, free_port
 from stage import STARTS, Stage
 from stages import PATIENCE, Programs
 
+import instructions
 from row import Row, at_least, at_most, of
 
 RUNS = 5
@@ -22,6 +23,7 @@ NEW_GRAINS = 50_000
 ASK_PAIRS = 15
 LOCAL_ASKS = 500_000
 REMOTE_ASKS = 3_000
+COUNTED_ASKS = 50_000
 
 
 def run(node: Process, command: str) -> list[int]:
@@ -95,9 +97,24 @@ def asks(programs: Programs) -> list[Row]:
         for place, node, count, target in (("the same", "n1", LOCAL_ASKS, 1.3), ("another", "n2", REMOTE_ASKS, 1.1)):
             count //= programs.divide
             pairs = [[run(asker, f"ask {what} {node} {count}")[0] / count for what in ("grain", "actor")] for _ in range(ASK_PAIRS)]
-            rows += [Row(f"time of a grain's ask over an actor's, on {place} node", "x", of(grain / actor for grain, actor in pairs), at_most(target)),
+            rows += [Row(f"time of a grain's ask over an actor's, on {place} node", "x", of(grain / actor for grain, actor in pairs), at_most(target),
+                         is_small_cost=True),
                      Row(f"ask of a grain on {place} node", "ns", of(grain for grain, _ in pairs), note=f"a run has {count:,} asks")]
     return rows
+
+
+def ask_instructions(programs: Programs) -> list[Row]:
+    """Counts asks on one node only: a lone ask of another node mostly waits, and the spinning workers would be counted."""
+    def count(further: str) -> int:
+        commands = "".join(f"ask {what} n1 {1000 + COUNTED_ASKS * (what == further)}\n" for what in ("grain", "actor"))
+        counted, output = instructions.total(programs.target_node, commands, {"QUERN_NODE": "n1", "QUERN_WORKERS": "1", "QUERN_LOG": "error"})
+        if output.count("\ndone ") != 2:
+            raise Failure("a node can ask under valgrind", output.splitlines())
+        return counted
+
+    base = count("")
+    grain, actor = (of([(count(what) - base) / COUNTED_ASKS]) for what in ("grain", "actor"))
+    return [Row("instructions of a grain's ask, on the same node", "instructions", grain, at_most(1.3), "an actor's", actor)]
 
 
 def activate(programs: Programs, count: int) -> tuple[float, int]:

@@ -1,19 +1,35 @@
-"""What the layout of a struct costs a remote tell."""
+"""The instructions that the layout of a struct adds to a remote tell."""
 
 import argparse
 
-import programs
-from results import Results
-from row import Row, Table, at_least
+import instructions
+from results import Results, WrongUsage
+from row import Row, Table, at_most, of
+
+ROUND = "*RunHandler<*OrderSender*"  # the handler of main.cc that sends the tells of one kind
+WINDOW = 2000  # as in main.cc
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("pairs", nargs="?", type=int, default=201)
-    parser.add_argument("tells", nargs="?", type=int, default=50_000, help="per run")
+    parser.add_argument("pairs", nargs="?", type=int, default=5)
+    parser.add_argument("tells", nargs="?", type=int, default=8000, help=f"per run; rounded up to a multiple of {WINDOW:,}")
+
+
+def check(arguments: argparse.Namespace) -> None:
+    if min(arguments.pairs, arguments.tells) < 1:
+        raise WrongUsage("it needs at least one pair and one tell")
+
+
+def row_of(counts: list[float]) -> Row:
+    """Takes the counts in the program's order: with, without, without, with, and so on. The first and the last pair are dropped."""
+    measured = list(enumerate(counts))[2:-2]
+    with_layout, without = (of(count for index, count in measured if index % 4 in places) for places in ((0, 3), (1, 2)))
+    return Row("a remote tell with a layout", "instructions", with_layout, at_most(1.03), "without one", without, is_small_cost=True)
 
 
 def measure(arguments: argparse.Namespace, results: Results) -> None:
-    pairs = max(1, arguments.pairs // results.divide)
-    runs = programs.Runs(programs.read_lines([arguments.build / "bench/layouts/quern_layouts_bench", str(pairs), str(arguments.tells)]))
-    row = Row("rate of tells with a layout, over that without one", "x", runs.figure("layout", "ratio"), at_least(0.97))
-    results.tables = [Table("Cost of a layout", f"Two nodes of one process exchange {arguments.tells:,} tells of each kind in turns.", [row])]
+    pairs, tells = arguments.pairs + 2, arguments.tells + -arguments.tells % WINDOW
+    counts = instructions.per_call([str(arguments.build / "bench/layouts/quern_layouts_bench"), str(pairs), str(tells)], ROUND, 2 * pairs)
+    method = (f"Two nodes of one process exchange {tells:,} tells of each kind in turns. Callgrind counts the instructions of both, without the "
+              f"kernel. Batches may be smaller under valgrind, which would understate the ratio. The compiler is {instructions.compiler_of(results)}.")
+    results.tables = [Table("Cost of a layout", method, [row_of([count / tells for count in counts])])]

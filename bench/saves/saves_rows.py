@@ -1,15 +1,17 @@
 """Acknowledged saves of 500 bytes on each state store, in runs of a second: 6 minutes.
 
 The stores are below TMPDIR, or /var/tmp. QUERN_NATS_SERVER names the nats-server, which syncs each write from version 2.10 on.
-The best peer is that of the last `./dev bench saves-peers` on this machine.
+The best peer is that of the last `./dev bench saves-peers` on this machine. Those rows are met only if it has all peers.
 """
 
 import argparse
 import os
 import pathlib
 
+from measure_peers import PEERS
 from save_loads import Run, row_of
 
+import earlier
 import fingerprint
 import programs
 import results as results_module
@@ -35,13 +37,20 @@ def check(arguments: argparse.Namespace) -> None:
         raise WrongUsage(f"no such part: {', '.join(sorted(unknown))}. There are: {', '.join(PARTS)}")
 
 
+def _beside_peers(grains: str, own: Figure, peers: dict[str, Figure]) -> Row:
+    row = Row(f"PostgreSQL beside other runtimes: {grains}", "saves/s", own, at_least(3)).against_best(peers)
+    earlier.require(row, f"saves of {grains}", [title for title, _ in PEERS.values() if not peers.get(title, Figure()).values])
+    return row
+
+
 def _targets(runs: programs.Runs, peers: list[Row]) -> list[Row]:
     def rate(store: str, load: str, nodes: int = 1) -> Figure:
         return runs.figure(f"{store}; {nodes}; {load}", "per_second")
 
     rows = []
     for store in STORES:
-        rows += [Row(f"1 caller, held saves over `Save()`: {store}", "x", runs.figure(f"{store}: held against waiting", "ratio"), at_least(1)),
+        rows += [Row(f"1 caller, held saves over `Save()`: {store}", "x", runs.figure(f"{store}: held against waiting", "ratio"), at_least(1),
+                     is_small_cost=True),
                  Row(f"{HELD}: {store}", "saves/s", rate(store, HELD), at_least(50), "1 caller", rate(store, "1 grain, 1 caller"))]
     for grains in ("1,000 grains", "10,000 grains"):
         load = f"{grains}, 256 callers"
@@ -50,7 +59,7 @@ def _targets(runs: programs.Runs, peers: list[Row]) -> list[Row]:
         rows += [Row(f"PostgreSQL beside its bare statement: {grains}", "saves/s", own, at_least(0.4), "no runtime", rate("PostgreSQL", STATEMENT, 0)),
                  Row(f"PostgreSQL beside `pgbench`: {grains}", "saves/s", own, at_least(0.4), "`pgbench`", rate("PostgreSQL", PGBENCH, 0)),
                  Row(f"PostgreSQL beside NATS: {grains}", "saves/s", own, at_least(10), "NATS", rate("NATS", load)),
-                 Row(f"PostgreSQL beside other runtimes: {grains}", "saves/s", own, at_least(3)).against_best(of_peers)]
+                 _beside_peers(grains, own, of_peers)]
     rows += [Row("PostgreSQL, a new grain per call", "saves/s", rate("PostgreSQL", "a new grain per call"), at_least(0.33), "10,000 active grains",
                  rate("PostgreSQL", "10,000 grains, 256 callers")),
              Row("a global grain 80 ms away, 256 callers, held", "saves/s", rate("NATS, 80 ms away", HELD), at_least(1200))]

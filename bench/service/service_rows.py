@@ -63,7 +63,7 @@ def _checkout_rows(runs: CellRuns, cell: Cell) -> list[Row]:
     if (cell.store, cell.nodes, cell.load) == ("postgres", 1, "cpp"):
         rate.target = at_least(0.6)
         if cell.size == 3:
-            last.target = at_least(0.9)
+            last.target, last.is_small_cost = at_least(0.9), True
             rows.append(Row("3 products: log per order, against its limit", "KiB", runs.figure(cell, "kib"), at_most(12)))
     return rows
 

@@ -3,6 +3,7 @@
 import pathlib
 import re
 import tomllib
+from typing import Any
 
 import systems
 from results import Results
@@ -22,10 +23,37 @@ def why_outdated(peer: str, version: str) -> str:
 
 
 def _is_measured_again(results: Results, row: Row, peer: str) -> bool:
-    """Returns whether the row has a figure of the peer, in the recorded version or in one that is not outdated."""
+    """Returns whether the row has an undisturbed figure of the peer, in the recorded version or in one that is not outdated."""
     version = next((system["version"] for system in results.systems if system["name"] == peer), "")
     is_older = why_outdated(peer, version) and not version.startswith(_DATA["versions"][peer])
-    return bool(row.peers.get(results.title_of(peer), Figure()).values) and not is_older
+    figure = row.peers.get(results.title_of(peer), Figure())
+    return bool(figure.values) and not figure.disturbed and not is_older
+
+
+def _keep_if_worse(row: Row, peer: str, then: dict[str, Any], reference: float | None = None) -> None:
+    if row.figure.median is None:
+        return
+    if reference and REFERENCE in then:
+        multiple = then["peer"] / then[REFERENCE]
+        ratio, text = row.figure.median / (multiple * reference), f"{multiple:.2f} x {_TITLES[REFERENCE]}"
+    else:
+        theirs, ours = (peer_text(of([then[name]]), row.unit) for name in ("peer", "quern"))
+        ratio, text = then["quern"] / then["peer"], f"{theirs} beside Quern's {ours}"
+    sign = 1 if row.more_is_better else -1
+    if row.reached is None or sign * ratio < sign * row.reached:
+        origin = f"commit {then['commit']}, {_DATA['commits'][then['commit']]}"
+        version = _DATA["versions"][peer]
+        outdated = ", not current" if why_outdated(peer, version) else ""
+        row.earlier = EarlierRatio(ratio, _TITLES.get(peer, peer), f"({version}{outdated}) at {origin}: {text}")
+
+
+def require(row: Row, workload: str, absent: list[str]) -> None:
+    """Keeps a row from being met without these peers, and applies their earlier ratios."""
+    if absent:
+        row.objection = f"the run lacks {' and '.join(absent)}"
+    for peer, then in _DATA["medians"][workload]["rate"].items():
+        if peer in absent:
+            _keep_if_worse(row, peer, then)
 
 
 def include(results: Results, row: Row, workload: str, key: str = "rate") -> None:
@@ -33,22 +61,10 @@ def include(results: Results, row: Row, workload: str, key: str = "rate") -> Non
     if row.figure.median is None:
         return
     reference = row.peers.get(results.title_of(REFERENCE), Figure()).median
-    sign = 1 if row.more_is_better else -1
     for peer, then in _DATA["medians"].get(workload, {}).get(key, {}).items():
         if REFERENCE in then and not reference:
             row.objection = f"{_TITLES[REFERENCE]} has not run, so the best peer is unknown"
-            continue
-        if _is_measured_again(results, row, peer):
-            continue
-        if reference and REFERENCE in then:
-            multiple = then["peer"] / then[REFERENCE]
-            ratio, text = row.figure.median / (multiple * reference), f"{multiple:.2f} x {_TITLES[REFERENCE]}"
-        else:
-            theirs, ours = (peer_text(of([then[name]]), row.unit) for name in ("peer", "quern"))
-            ratio, text = then["quern"] / then["peer"], f"{theirs} beside Quern's {ours}"
-        if row.reached is None or sign * ratio < sign * row.reached:
-            origin = f"commit {then['commit']}, {_DATA['commits'][then['commit']]}"
-            version = _DATA["versions"][peer]
-            row.earlier = EarlierRatio(ratio, _TITLES[peer], f"({version}{', not current' if why_outdated(peer, version) else ''}) at {origin}: {text}")
+        elif not _is_measured_again(results, row, peer):
+            _keep_if_worse(row, peer, then, reference)
     if row.earlier and not row.other.values:
         row.objection = row.objection or "no peer has run, and an earlier ratio alone meets no target"

@@ -5,6 +5,12 @@ import pathlib
 import platform
 import subprocess
 
+# These files change no figure, so tables that are committed one by one still state the same commit.
+NOT_MEASURED = ("*.md", "docs", "tests", "bench/suite/causes.toml", "bench/suite/earlier.toml", ".*", "deploy", "python", "tools/docs", "tools/lint")
+# `cluster` and `admin` measure these programs.
+MEASURED_TESTS = ("tests/integration/*.cc", "tests/integration/*.h", "tests/admin/node.cc")
+_PATHSPECS = (tuple(f":!{path}" for path in NOT_MEASURED), MEASURED_TESTS)  # two, because git lets an exclusion win
+
 
 def _first(path, default=""):
     try:
@@ -35,6 +41,17 @@ def _cached(cache, name):
     return ""
 
 
+def measured_commit(root: pathlib.Path) -> str:
+    """Returns the last commit that changed anything measured, or nothing outside a git checkout."""
+    last = [commit for paths in _PATHSPECS if (commit := _output("git", "-C", root, "rev-list", "-1", "HEAD", "--", *paths))]
+    return _output("git", "-C", root, "rev-list", "-1", "--topo-order", *last) if last else ""
+
+
+def has_changes(root: pathlib.Path) -> bool:
+    """Returns whether anything measured has uncommitted changes."""
+    return any(_output("git", "-C", root, "status", "--porcelain", "--untracked-files=no", "--", *paths) for paths in _PATHSPECS)
+
+
 def take(build):
     """`build`: the CMake folder of the programs."""
     cache = pathlib.Path(build) / "CMakeCache.txt"
@@ -55,10 +72,8 @@ def take(build):
         "compiler": _output(compiler, "--version").splitlines()[0] if compiler and _output(compiler, "--version") else "",
         "flags": " ".join(filter(None, (_cached(cache, "CMAKE_CXX_FLAGS"),
                                         _cached(cache, f"CMAKE_CXX_FLAGS_{kind.upper()}")))),
-        "commit": _output("git", "-C", str(root), "rev-parse", "HEAD"),
-        # Published results do not count, so that all benchmarks can be written on one commit.
-        "changed": bool(_output("git", "-C", str(root), "status", "--porcelain", "--untracked-files=no", "--",
-                                ":!*.md", ":!*.svg", ":!bench/suite/causes.toml")),
+        "commit": measured_commit(root),
+        "changed": has_changes(root),
     }
 
 

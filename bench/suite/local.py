@@ -130,7 +130,7 @@ def _micro_rows(results: Results) -> list[Row]:
     rows = []
     for name, figure in cases.items():
         twin = cases.get(name.replace(" struct ", " protobuf ")) if " struct " in name else None
-        rows.append(Row(name, "ns", figure, at_most(1), "protobuf", twin) if twin else Row(name, "ns", figure))
+        rows.append(Row(name, "ns", figure, at_most(1), "protobuf", twin, is_small_cost=True) if twin else Row(name, "ns", figure))
     return rows
 
 

@@ -1,7 +1,8 @@
 """./dev bench [NAME..] [OPTIONS]: measures Quern against its targets.
 
     ./dev bench remote cluster           these benchmarks; without a name, `local`
-    ./dev bench all --write              all of them, and their pages
+    ./dev bench all --write              all published tables that are stale; it continues where it has stopped
+    ./dev bench --stale                  lists those tables; exit code 1 if there are any
     ./dev bench NAME --help              the options of one
     ./dev bench NAME --compare old.json  the change since then, with its significance; exit code 1 on a regression
     ./dev bench --from new.json          measures nothing: the tables or the comparison from a file
@@ -23,11 +24,13 @@ import compare
 import figures
 import fingerprint
 import page
+import publication
 import results as results_module
 import tables
 import written
 from console import say
 from groups import GROUPS, ROOT, Group
+from publication import Part, Step
 from results import Failed, Results, WrongUsage
 from row import MISSED
 
@@ -40,6 +43,7 @@ def common_options() -> argparse.ArgumentParser:
     length.add_argument("--quick", action="store_true", help="fewer and smaller runs, for a first impression")
     length.add_argument("--short", action="store_true", help="at least five runs per row, but smaller ones; the tables say so")
     parser.add_argument("--write", action="store_true", help="replace the published tables")
+    parser.add_argument("--stale", action="store_true", help="list the published tables that must be measured again")
     parser.add_argument("--json", action="store_true", help="results to standard output")
     parser.add_argument("--compare", type=pathlib.Path, metavar="FILE")
     parser.add_argument("--from", dest="source", type=pathlib.Path, metavar="FILE")
@@ -71,24 +75,62 @@ def read_arguments(group: Group, words: list[str], common: argparse.Namespace) -
     return arguments
 
 
-def run_apart(groups: list[Group], words: list[str], common: argparse.Namespace) -> int:
-    """Runs each group in a process of its own, because some leave the machine's network."""
+def words_of(step: Step, common: argparse.Namespace) -> list[str]:
+    group, part = step
+    return [group.name, *part.arguments(common.quick or common.short)]
+
+
+def run_step(step: Step, words: list[str], common: argparse.Namespace) -> int:
+    """Runs a step in a process of its own, because some groups leave the machine's network."""
+    _, part = step
     flags = [f"--{name}" for name in ("quick", "short", "write", "json") if getattr(common, name)]
+    command = [sys.executable, "-B", __file__, *words_of(step, common), *words, *flags, "--out", common.out / part.folder, "--build", common.build]
+    with subprocess.Popen(command) as child:
+        try:
+            return child.wait()
+        except KeyboardInterrupt:
+            child.terminate()  # it ends its own children
+            child.wait()
+            raise
+
+
+def run_apart(steps: list[Step], words: list[str], common: argparse.Namespace, commit: str = "") -> int:
+    """Continues after a step that fails. With a commit, stops when the sources are no longer those that were built."""
     failed = []
-    for group in groups:
-        say(f"\n==> {group.name}")
-        with subprocess.Popen([sys.executable, "-B", __file__, group.name, *words, *flags, "--out", common.out, "--build", common.build]) as child:
-            try:
-                code = child.wait()
-            except KeyboardInterrupt:
-                child.terminate()  # it ends its own children
-                child.wait()
-                raise
-        if code not in (0, SKIPPED):
-            failed.append(group.name)
+    for number, step in enumerate(steps, 1):
+        name = " ".join(words_of(step, common))
+        if commit and (fingerprint.measured_commit(ROOT) != commit or fingerprint.has_changes(ROOT)):
+            failed.append(f"{name} and all later ones, because measured files have changed since the build")
+            break
+        say(f"\n==> {name} ({number} of {len(steps)})")
+        if run_step(step, words, common) not in (0, SKIPPED):
+            failed.append(name)
+    if commit:
+        report_stale(list(GROUPS.values()))
     if failed:
         say(f"FAILED  {', '.join(failed)}")
     return 1 if failed else 0
+
+
+def report_stale(groups: list[Group]) -> int:
+    """Returns 1 if a table is stale."""
+    commit = fingerprint.measured_commit(ROOT)
+    lines = [[group.name, group.page, *found] for group in groups for found in publication.stale_tables(ROOT, group, commit).items()]
+    if lines:
+        say(tables.aligned([["Benchmark", "Page", "Table", "Why it is stale"], *lines]))
+    changed = " Measured files also have uncommitted changes." if fingerprint.has_changes(ROOT) else ""
+    say(f"Stale tables: {len(lines)}. The last commit that changed anything measured is {commit[:8] or 'unknown'}.{changed}")
+    return 1 if lines else 0
+
+
+def skip_published(steps: list[Step], commit: str, common: argparse.Namespace) -> list[Step]:
+    if fingerprint.has_changes(ROOT):
+        raise WrongUsage("measured files have uncommitted changes, so all tables would be stale; commit them, or leave out --write")
+    left = publication.pending(ROOT, steps, commit)
+    for step in steps:
+        if step not in left and not common.needs:
+            say(f"skipped {' '.join(words_of(step, common))}: its tables state commit {commit[:8]}")
+    return left
 
 
 def load(path: pathlib.Path) -> Results:
@@ -159,17 +201,21 @@ def main(all_words: list[str]) -> int:
     common, words = common_options().parse_known_args(all_words)
     if words in (["--help"], ["-h"]):
         print(f"{__doc__}\n{tables.aligned([[group.name, group.title] for group in GROUPS.values()])}\n")
-    groups, words = choose_groups(words)
-    arguments = [read_arguments(group, words, common) for group in groups]
+    groups, rest = choose_groups(words or ["all"] * common.stale)
+    is_all = "all" in words and "all" not in rest
+    steps = publication.steps_of(groups) if is_all else [(group, Part()) for group in groups]
+    arguments = [read_arguments(group, [*part.arguments(common.quick or common.short), *rest], common) for group, part in steps]
+    if common.stale:
+        return 0 if common.needs else report_stale(groups)
+    if len(groups) > 1 and (common.source or common.compare):
+        raise WrongUsage("--from and --compare take the file of one benchmark")
+    if commit := fingerprint.measured_commit(ROOT) if is_all and common.write else "":
+        steps = skip_published(steps, commit, common)
     if common.needs:
-        for group in [] if common.source else groups:
+        for group in [] if common.source else dict(steps):
             print(f"{group.packages};{'quern_soak' if getattr(arguments[0], 'soak', None) else group.targets};{group.prepare}")
         return 0
-    if len(groups) == 1:
-        return run(groups[0], arguments[0])
-    if common.source or common.compare:
-        raise WrongUsage("--from and --compare take the file of one benchmark")
-    return run_apart(groups, words, common)
+    return run(groups[0], arguments[0]) if len(groups) == 1 else run_apart(steps, rest, common, commit)
 
 
 if __name__ == "__main__":

@@ -15,6 +15,7 @@ from measure import Run
 from row import Figure, Row, Table
 
 FORMAT = 2
+QUICK_RUN = " The run had --quick."
 
 
 class WrongUsage(Exception):
@@ -78,7 +79,7 @@ class Results:
         return f"Commit {self.machine.get('commit', '')[:8] or 'unknown'}{changed}, on {fingerprint.in_words(self.machine)}"
 
     def origin(self) -> str:
-        return f"{self.measured_on()}, {self.started[:10]}. A range is that of five runs, unless it gives their number."
+        return f"{self.measured_on()}, {self.started[:10]}. A range is that of five runs, unless it gives their number.{QUICK_RUN * self.quick}"
 
 
 def save(results: Results, path: pathlib.Path) -> None:

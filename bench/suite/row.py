@@ -71,6 +71,7 @@ class Row:
     charted: bool = False
     earlier: EarlierRatio | None = None  # decides in place of `other`
     objection: str = ""  # why the comparison may flatter Quern; such a row can be missed, but not met
+    is_small_cost: bool = False  # the target allows less than runs may differ, so it is met only if every run reaches it
 
     @property
     def more_is_better(self) -> bool:
@@ -99,10 +100,12 @@ class Row:
         if self.figure.disturbed or self.other.disturbed:
             return "other processes used the cores"
         values = self.figure.values
-        if self.target is None or self.measured is None or len(values) > NOISY_RUNS_MAX:
+        if self.target is None or self.measured is None:
             return ""
         low, high = (value / (self.other.median or 1) for value in (min(values), max(values)))
-        is_wide = high > NOISY_FACTOR * low > 0
+        if self.is_small_cost and not self.misses and self.target.holds(low) != self.target.holds(high):
+            return "the median reaches the target, but the runs lie on both sides of it"
+        is_wide = len(values) <= NOISY_RUNS_MAX and high > NOISY_FACTOR * low > 0
         return "the runs lie far apart, on both sides of the target" if is_wide and self.target.holds(low) != self.target.holds(high) else ""
 
     @property
@@ -135,7 +138,7 @@ class Row:
         peers = {name: Figure(**figure) for name, figure in data["peers"].items()}
         earlier = EarlierRatio(**data["earlier"]) if data.get("earlier") else None
         return Row(data["name"], data["unit"], Figure(**data["figure"]), target, data["against"], Figure(**data["other"]),
-                   data["note"], peers, data["charted"], earlier, data.get("objection", ""))
+                   data["note"], peers, data["charted"], earlier, data.get("objection", ""), data.get("is_small_cost", False))
 
 
 @dataclass

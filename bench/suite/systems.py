@@ -14,6 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 import catalog
+import fingerprint
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PEERS = ROOT / "bench" / "peers"
@@ -116,7 +117,7 @@ def read_sizes(system):
 
 
 def git_version(folder):
-    return run_tool(["git", "-C", str(folder), "log", "-1", "--format=%h of %cs"]).strip()
+    return run_tool(["git", "-C", str(folder), "log", "-1", "--format=%h of %cs", fingerprint.measured_commit(folder) or "HEAD"]).strip()
 
 
 # --- C++ -------------------------------------------------------------------------------------------------------------

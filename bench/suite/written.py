@@ -32,12 +32,17 @@ def _split(page: str, group: Group) -> tuple[str, str, str]:
     return before + begin, inside, END + after
 
 
+def tables_in(page: str, group: Group) -> dict[str, str]:
+    """Returns the texts of the group's tables by their titles."""
+    texts = re.split(r"^(?=### )", _split(page, group)[1], flags=re.MULTILINE)[1:]
+    return {text.partition("\n")[0].removeprefix("### "): text.strip() for text in texts}
+
+
 def with_tables(page: str, group: Group, results: Results, picture: str = "") -> str:
     before, inside, after = _split(page, group)
-    head, *old = re.split(r"^(?=### )", inside, flags=re.MULTILINE)
-    by_heading = {text.partition("\n")[0]: text.strip() for text in old}
-    by_heading |= {f"### {table.title}": render(table, results) for table in results.tables}
-    return "\n\n".join(filter(None, (before, picture or head.strip(), *by_heading.values(), after)))
+    head = inside.partition("\n### ")[0]
+    by_title = tables_in(page, group) | {table.title: render(table, results) for table in results.tables}
+    return "\n\n".join(filter(None, (before, picture or head.strip(), *by_title.values(), after)))
 
 
 def with_verdicts(summary: str, page: str, group: Group) -> str:

@@ -1,5 +1,7 @@
 """Tests the benchmarks beyond the workloads, with made-up programs and measurements."""
 
+import contextlib
+import io
 import json
 import os
 import subprocess
@@ -8,12 +10,17 @@ import tomllib
 import unittest
 from unittest import mock
 
-from suite_kit import SUITE, Folder
+from suite_kit import SUITE, Folder, results_of
 
+import fingerprint  # noqa: E402
+import main  # noqa: E402
+import programs  # noqa: E402
+import publication  # noqa: E402
 import tables  # noqa: E402
+import written  # noqa: E402
 from groups import GROUPS, ROOT  # noqa: E402
 from results import Failed  # noqa: E402
-from row import Row, of  # noqa: E402
+from row import Figure, Row, Table, of  # noqa: E402
 
 GROUPS["cluster"].load()
 
@@ -34,7 +41,7 @@ class CommandTest(Folder):
         return {row["name"]: row["verdict"] for table in stored["tables"] for row in table["rows"]}
 
     def test_every_benchmark_takes_the_common_options_and_has_its_page_and_targets(self):
-        needs = self.bench("all", "--write", "--short", "--needs")
+        needs = self.bench("all", "--short", "--needs")
         cmake = "".join(path.read_text() for folder in ("bench", "tests", "tools") for path in (ROOT / folder).rglob("CMakeLists.txt"))
 
         self.assertEqual(len(needs.stdout.splitlines()), len(GROUPS), needs.stderr)
@@ -61,13 +68,13 @@ class CommandTest(Folder):
 
     def test_a_benchmark_that_fails_has_no_results_and_the_next_one_runs(self):
         self.fake("bench/topics/quern_topic_bench", {"name": "a", "rate": 1}, code=1)
-        self.fake("bench/layouts/quern_layouts_bench", {"name": "layout", "ratio": 0.99})
+        self.fake("bench/channels/quern_channels_bench", {"name": "default_buffer", "rate": 1e9})
 
-        ended = self.bench("topics", "layouts")
+        ended = self.bench("topics", "channels")
 
         self.assertEqual((ended.returncode, ended.stderr.splitlines()[-1]), (1, "FAILED  topics"))
         self.assertFalse((self.folder / "out/topics.json").exists())
-        self.assertEqual(list(self.verdicts("layouts").values()), ["met"])
+        self.assertEqual(list(self.verdicts("channels").values()), ["met"])
 
     def test_a_miss_in_virtual_time_is_exit_code_1(self):
         for value, code in ((2, 0), (3, 1), (None, 1)):
@@ -107,6 +114,106 @@ class CommandTest(Folder):
     def test_a_run_without_counts_fails(self) -> None:
         self.fake_valgrind("")
         self.assertIn("FAILED  features-tell", self.bench("feature-costs").stderr)
+
+    def test_a_layout_is_judged_by_the_instructions_between_the_first_and_the_last_pair(self) -> None:
+        self.enterContext(mock.patch.dict(os.environ, PATH=f"{self.folder / 'tools'}:{os.environ['PATH']}"))
+        self.program("tools/valgrind", """
+            for count in 9 9 9 100 104 104 100 100 104 104 100 9; do n=$((n + 1)); echo "summary: ${count}000" > "${2#*=}.$n"; done
+            echo "summary: 9" > "${2#*=}"
+        """, "/bin/sh")
+
+        self.assertRegex(self.bench("layouts", "4", "2000").stderr, r"52 instructions \(52 to 52, 4 runs\).* 1.04 x .* missed")
+        self.assertRegex(self.bench("layouts", "5").stderr, "FAILED .* 12 calls of .* not 14")
+
+
+class SavesTest(unittest.TestCase):
+    def test_dropping_a_peer_does_not_make_a_row_met(self) -> None:
+        saves = GROUPS["saves"].load()
+        loads = ("1,000 grains, 256 callers", "10,000 grains, 256 callers")
+        runs = programs.Runs([{"name": f"PostgreSQL; 1; {load}", "per_second": 9} for load in loads])
+
+        for absent, expected in (("none", ["met", "met"]), ("Pekko", ["not measured", "missed"]), ("workerd", ["not measured"] * 2)):
+            peers = [Row(f"{title}: {load}", "saves/s", Figure(trouble="fails") if absent in title else of([1]))
+                     for title, _ in saves.PEERS.values() for load in loads]
+            for rows in (peers, [row for row in peers if row.figure.values]):
+                self.assertEqual([row.verdict for row in saves._targets(runs, rows) if "other runtimes" in row.name], expected)
+
+
+class PublicationTest(Folder):
+    """Runs `all` with three made-up measurements, in a repository of its own."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.ran: list[str] = []
+        self.failing = self.editing = ""
+        self.enterContext(mock.patch.dict(os.environ, {"PATH": os.environ["PATH"]}, clear=True))  # without the caller's GIT_*
+        self.git("init")
+        self.first = self.commit("runtime/cell.cc", "bench/RESULTS.md", "docs/performance.md")
+        self.enterContext(mock.patch.multiple(main, ROOT=self.folder, run_step=self.run_step,
+                                              GROUPS={name: GROUPS[name] for name in ("topics", "layouts", "compile")}))
+        self.output = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+
+    def git(self, *words: str) -> str:
+        return subprocess.run(["git", "-c", "user.name=a", "-c", "user.email=a@example.com", *words], cwd=self.folder, check=True,
+                              capture_output=True, text=True).stdout.strip()
+
+    def commit(self, *paths: str) -> str:
+        for path in paths:
+            self.program(path, "")
+        self.git("add", ".")
+        self.git("commit", "-m", "a")
+        return self.git("rev-parse", "HEAD")
+
+    def run_step(self, step: publication.Step, *_: object) -> int:
+        name = step[0].name
+        self.ran.append(name)
+        if name != self.failing:
+            self.publish(name, of([1]))
+        if name == self.editing:
+            self.program("runtime/cell.cc", "changed")
+        return int(name == self.failing)
+
+    def publish(self, name: str, figure: Figure, quick: bool = False, changed: bool = False) -> None:
+        machine = {"commit": fingerprint.measured_commit(self.folder), "changed": changed}
+        written.publish(self.folder, GROUPS[name], results_of({}, machine=machine, quick=quick, tables=[Table("T", "", [Row("a", "s", figure)])]))
+
+    def test_only_measured_files_change_the_commit(self) -> None:
+        others = ("README.md", "docs/images/a.svg", "bench/suite/causes.toml", "tests/a_test.cc", ".ci/run")
+        self.commit(*others)
+        for path in others:
+            self.program(path, "changed")
+
+        self.assertEqual((fingerprint.measured_commit(self.folder), fingerprint.has_changes(self.folder)), (self.first, False))
+        for path in ("tests/admin/node.cc", "bench/suite/row.py"):
+            self.assertEqual(self.commit(path), fingerprint.measured_commit(self.folder))
+
+    def test_a_second_sitting_measures_only_what_has_failed(self) -> None:
+        self.failing = "layouts"
+        codes = [main.main(["all", "--write"]), main.main(["--stale"])]
+        self.commit("README.md")
+        self.failing = ""
+        codes += [main.main(["all", "--write"]), main.main(["--stale"])]
+
+        self.assertEqual((codes, self.ran), ([1, 1, 0, 0], ["topics", "layouts", "compile", "layouts"]))
+        self.assertRegex(self.output.getvalue(), "(?s)FAILED  layouts.*skipped topics")
+
+    def test_quick_failed_and_uncommitted_runs_are_repeated(self) -> None:
+        self.publish("topics", of([1]), quick=True)
+        self.publish("layouts", Figure(trouble="hangs"))
+        self.publish("compile", of([1]), changed=True)
+
+        self.assertEqual((main.main(["all", "--write"]), len(self.ran)), (0, 3))
+
+    def test_a_changed_source_stops_the_run_and_prevents_the_next(self) -> None:
+        self.editing = "topics"
+
+        self.assertEqual((main.main(["all", "--write"]), self.ran), (1, ["topics"]))
+        self.assertRaisesRegex(main.WrongUsage, "uncommitted", main.main, ["all", "--write"])
+
+    def test_every_published_table_belongs_to_one_step(self) -> None:
+        for group in GROUPS.values():
+            covered = [title for _, part in publication.steps_of([group]) for title in publication.stale_tables(ROOT, group, "", part.titles)]
+            self.assertCountEqual(covered, list(written.tables_in((ROOT / group.page).read_text(), group)))
 
 
 class HttpTest(unittest.TestCase):

@@ -20,6 +20,10 @@ class VerdictTest(unittest.TestCase):
         found = [Row("a", "ms", of(runs), at_most(10)).verdict for runs in ((4, 11, 12), (1, 2, 9), (11, 12, 99), (4, 11, 12) * 5)]
         self.assertEqual(found, ["too noisy", "met", "missed", "missed"])
 
+    def test_a_small_cost_is_met_only_if_every_run_reaches_the_target(self) -> None:
+        rows = [Row("a", "x", of(runs * 15), at_least(1), is_small_cost=True) for runs in ((1, 1.1, 1.2), (0.9, 1, 1.1), (0.8, 0.9, 1.1))]
+        self.assertEqual([row.verdict for row in rows], ["met", "too noisy", "missed"])
+
     def test_a_disturbed_comparison_is_too_noisy(self):
         self.assertEqual(Row("a", "/s", of([9]), at_least(2), "b", Figure([1], disturbed=True)).verdict, "too noisy")
 

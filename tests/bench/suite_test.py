@@ -61,7 +61,7 @@ class TargetsTest(unittest.TestCase):
         self.assertEqual(self.ping_pong(39, caf=10, sobjectizer=1, ergo=5, floor=10).verdict, "missed")
 
     def test_dropping_the_best_peer_does_not_make_a_row_met(self) -> None:
-        for absent in ([], [Run("sobjectizer", "ping-pong", trouble="hangs")]):
+        for absent in ([], [Run("sobjectizer", "ping-pong", trouble="hangs")], [Run("sobjectizer", "ping-pong", line(1), kept=False)]):
             results = with_tables({("quern", "ping-pong"): [50], ("caf", "ping-pong"): [10]}, *absent)
             self.assertRegex(written.render(results.tables[0], results), r"SObjectizer.*2026-12-28.*8.07 M/s.* 3.56 x .*missed.* 5.00 x \(caf")
 

@@ -15,20 +15,19 @@ prepare_old_nodes() {
     "-DCMAKE_PROJECT_quern_old_node_INCLUDE=$PWD/bench/cluster/old_target_node.cmake"
 }
 
+# needed FIELD: the distinct words of that field in the lines "PACKAGES;TARGETS;STEPS"
+needed() { cut -d';' -f"$1" | tr ' ' '\n' | awk 'NF && !seen[$0]++'; }
+
 # build_benchmarks ARGS..: wrong arguments end the command before anything is built
 build_benchmarks() {
-  local needs line packages targets steps name
-  local -a lines
+  local needs targets name
   needs=$(python3 -B bench/suite/main.py --needs "$@") || exit
   [[ -n $needs ]] || return 0
-  mapfile -t lines <<<"$needs"
   preset=release
-  for line in "${lines[@]}"; do
-    IFS=';' read -r packages targets steps <<<"$line"
-    install_packages "$packages"
-    if [[ -n $targets ]]; then build_targets $targets; fi
-    for name in $steps; do "prepare_$name"; done
-  done
+  install_packages $(needed 1 <<<"$needs")
+  targets=$(needed 2 <<<"$needs")
+  if [[ -n $targets ]]; then build_targets $targets; fi
+  for name in $(needed 3 <<<"$needs"); do "prepare_$name"; done
 }
 
 # build_commit COMMIT TARGET..: builds another commit in build/against/COMMIT, a worktree of its own
