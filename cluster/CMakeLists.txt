@@ -80,6 +80,7 @@ set(protocol_srcs
     src/directory/partition_map.cc
     src/directory/owner_entries.cc
     src/directory/waiting_locates.cc
+    src/directory/worker_placer.cc
     src/membership/dial_back.cc
     src/membership/evictor.cc
     src/membership/exit_declaration.cc
@@ -210,7 +211,9 @@ quern_cc_library(
     src/node/node_impl.cc
     src/node/node_router.cc
     src/node/option_text.cc
+    src/node/line_driver.cc
     src/node/parked_lines.cc
+    src/node/placement_steps.cc
     src/node/process_identity.cc
     src/node/remote_actors.cc
     src/node/run_and_wait.cc

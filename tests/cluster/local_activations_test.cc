@@ -4,6 +4,7 @@
 
 #include <functional>
 
+#include "directory/worker_placer.h"
 #include "directory_world.h"
 #include "quern/runtime/activation_outcome.h"
 
@@ -17,9 +18,14 @@ class LocalWorld : public Cluster {
   Node& AddWithTable(const std::string& name) {
     Node& added = Add(name);
     DirectoryOptions its = options;
-    its.local = tables[name] = std::make_shared<internal::LocalActivations>(
+    its.local = std::make_shared<internal::LocalActivations>(
         std::bind_front(&Node::Activate, &added),
         std::shared_ptr<Executor>(added.executor.get(), [](Executor*) {}), time);
+    added.member.protocol_max = level;
+    placers[name] = std::make_shared<internal::WorkerPlacer>(internal::WorkerPlacer::Parts{
+        its.local, time, [this, name](const GrainId&) { return terms[name]; },
+        std::bind_front(&LocalWorld::Ask, this)});
+    placers[name]->Open();
     added.directory = std::make_unique<GrainDirectory>(its, *added.executor, time, *added.random,
                                                        NullLogger(), &added);
     added.directory->OnServingUntil(time.Now() + seconds(1000));
@@ -38,7 +44,19 @@ class LocalWorld : public Cluster {
       EXPECT_FALSE(outcome->has_value()) << "answered twice";
       *outcome = location;
     };
-    return tables.at(name)->TryActivate(id, time.Now() + patience, done) ? outcome : nullptr;
+    const Time deadline = time.Now() + patience;
+    const auto or_locate = [=, this](const StatusOr<Location>& location) {
+      if (!absl::IsCancelled(location.status())) return done(location);
+      ++left_to_executor;
+      if (is_trying_) return;
+      node(name).executor->Post(
+          [=, this] { node(name).directory->Locate(id, {}, deadline, done); });
+    };
+    const int before = left_to_executor;
+    is_trying_ = true;
+    const bool has_begun = placers.at(name)->TryPlace(id, deadline, or_locate);
+    is_trying_ = false;
+    return has_begun && left_to_executor == before ? outcome : nullptr;
   }
 
   StatusOr<Location> Await(const Outcome& outcome) {
@@ -47,7 +65,32 @@ class LocalWorld : public Cluster {
     return outcome->value_or(absl::InternalError("never answered"));
   }
 
-  std::map<std::string, std::shared_ptr<internal::LocalActivations>> tables;
+  std::map<std::string, std::shared_ptr<internal::WorkerPlacer>> placers;
+  std::map<std::string, uint64_t> terms;
+  uint32_t level = 0;  // of the members that are added; at 0 they take no steps for each other
+  // Returns how long a step is under way to a member.
+  std::function<Duration(const std::string&)> delay = [](const std::string&) {
+    return milliseconds(1);
+  };
+  int left_to_executor = 0;
+
+ private:
+  void Ask(const remoting::PeerAddress& to, const GrainId& id, const internal::PlacementStep& step,
+           Time deadline, const internal::StepDone& done) {
+    const auto once =
+        [done, answered = std::make_shared<bool>(false)](const internal::StepResult& result) {
+          if (!std::exchange(*answered, true)) done(result);
+        };
+    VirtualExecutor* const wire = node(to.address).executor.get();
+    wire->PostAfter(deadline - time.Now(), std::bind_front(once, internal::StepResult()));
+    wire->PostAfter(delay(to.address), [=, this] {
+      placers.at(to.address)->OnStep(id, step, [=](const internal::StepResult& result) {
+        wire->PostAfter(milliseconds(1), std::bind_front(once, result));
+      });
+    });
+  }
+
+  bool is_trying_ = false;
 };
 
 class LocalActivationsTest : public ::testing::Test {
@@ -66,6 +109,15 @@ class LocalActivationsTest : public ::testing::Test {
     world_.AddWithTable("b").member.kinds.clear();
     world_.Settle({"a", "b"});
     return a;
+  }
+
+  // Starts the members "caller", "owner" and "host", and returns a grain for which they are that.
+  GrainId StartThreeParts() {
+    world_.level = kProtocolLevelMax;
+    world_.AddWithTable("host");
+    for (const char* name : {"caller", "owner"}) world_.AddWithTable(name).member.kinds.clear();
+    world_.Settle({"caller", "owner", "host"});
+    return world_.OwnedBy("owner");
   }
 
   LocalWorld world_;
@@ -106,7 +158,7 @@ TEST_F(LocalActivationsTest, EachActivationHasAHigherEpochWhoeverPlacesIt) {
   EXPECT_EQ(a.directory->stats().hosted, 0);
 }
 
-TEST_F(LocalActivationsTest, OnlyGrainsThatTheOwnerWouldPlaceOnItselfAreTaken) {
+TEST_F(LocalActivationsTest, AmongOlderMembersAnOwnerTakesOnlyTheGrainsThatItHosts) {
   const auto hosts = [](bool tries) {
     LocalWorld world;
     for (const char* name : {"a", "b", "c"}) world.AddWithTable(name);
@@ -247,19 +299,122 @@ TEST_F(LocalActivationsTest, ASlowStartEndsAtTheCallersDeadline) {
   EXPECT_EQ(a.activations, 2);
 }
 
-TEST_F(LocalActivationsTest, CloseAnswersACallerThatWaits) {
+TEST_F(LocalActivationsTest, CloseReleasesACallerThatWaits) {
   Node& a = StartAlone();
   const auto outcome = world_.Try("a", Cart(1));
 
   a.directory->Close();
 
-  EXPECT_TRUE(absl::IsUnavailable(world_.Await(outcome).status()));
+  EXPECT_NE(outcome, nullptr);
+  EXPECT_EQ(world_.left_to_executor, 1);
 }
 
-// Members stop and resume owning partitions, and some miss views, while grains start and end.
+TEST_F(LocalActivationsTest, WorkersPlaceEachGrainWhereItsOwnerWould) {
+  LocalWorld plain;
+  for (LocalWorld* world : {&world_, &plain}) {
+    world->level = kProtocolLevelMax;
+    for (const char* name : {"a", "b", "c"}) world->AddWithTable(name);
+    world->Settle({"a", "b", "c"});
+  }
+
+  for (int i = 0; i < 100; ++i) {
+    const StatusOr<Location> placed = world_.Await(world_.Try("a", Cart(i)));
+    ASSERT_TRUE(placed.ok()) << placed.status();
+    EXPECT_EQ(placed->peer, plain.Locate("a", Cart(i))->peer);
+    EXPECT_EQ(world_.Locate("a", Cart(i)), placed);
+  }
+
+  EXPECT_EQ(world_.left_to_executor, 0);
+}
+
+TEST_F(LocalActivationsTest, ASecondCallerFindsTheGrainAndItsEndLeavesNothing) {
+  const GrainId id = StartThreeParts();
+  const StatusOr<Location> first = world_.Await(world_.Try("caller", id));
+  ASSERT_TRUE(first.ok()) << first.status();
+  world_.time.RunFor(seconds(1));
+  EXPECT_EQ(world_.Await(world_.Try("owner", id)), first);
+  EXPECT_EQ(world_.node("owner").directory->stats().entries, 1);
+  EXPECT_EQ(world_.node("host").directory->stats().hosted, 1);
+
+  world_.node("host").End(id);
+  world_.time.RunFor(seconds(1));
+
+  EXPECT_EQ(world_.node("owner").directory->stats().entries, 0);
+  EXPECT_EQ(world_.node("host").directory->stats().hosted, 0);
+  EXPECT_GT(world_.Await(world_.Try("caller", id))->epoch, first->epoch);
+  EXPECT_EQ(world_.left_to_executor, 0);
+}
+
+TEST_F(LocalActivationsTest, AGrantThatArrivesAfterTheOwnerHasAskedStartsNothing) {
+  const GrainId id = StartThreeParts();
+  world_.delay = [](const std::string& to) { return milliseconds(to == "host" ? 5000 : 1); };
+
+  ASSERT_TRUE(world_.Await(world_.Try("caller", id)).ok());
+  world_.node("host").End(id);
+  world_.time.RunFor(seconds(10));
+
+  EXPECT_EQ(world_.node("host").activations, 1);
+}
+
+TEST_F(LocalActivationsTest, AFailureOnAnotherMemberReachesTheCallerAfterOneAttempt) {
+  const GrainId id = StartThreeParts();
+  const Status outcome = absl::UnavailableError("no stock today");
+  world_.node("host").refuse_activation = AsActivationOutcome(outcome);
+
+  const Status heard = world_.Await(world_.Try("caller", id)).status();
+
+  EXPECT_EQ(WithoutOutcomeMark(heard), outcome);
+  EXPECT_EQ(world_.node("host").activations, 1);
+  EXPECT_EQ(world_.node("owner").directory->stats().entries, 0);
+}
+
+TEST_F(LocalActivationsTest, AllThreeMustKnowTheSameTerm) {
+  const GrainId id = StartThreeParts();
+  for (const char* differs : {"", "owner", "host"}) {
+    world_.terms = {{"caller", 7}, {"owner", 7}, {"host", 7}};
+    world_.terms[differs] = 8;
+    world_.left_to_executor = 0;
+
+    world_.Await(world_.Try("caller", id)).IgnoreError();
+
+    EXPECT_EQ(world_.left_to_executor, *differs == 0 ? 0 : 1) << differs;
+    world_.node("host").End(id);
+    world_.time.RunFor(seconds(20));
+  }
+}
+
+TEST_F(LocalActivationsTest, TheOwnerNamesAnActiveGrainWithoutReachingItsHost) {
+  const GrainId id = StartThreeParts();
+  world_.lost.insert(std::string(v1::ActivationQuery::descriptor()->full_name()));
+
+  const StatusOr<Location> placed = world_.Await(world_.Try("caller", id));
+  world_.time.RunFor(seconds(1));
+
+  ASSERT_TRUE(placed.ok()) << placed.status();
+  EXPECT_EQ(world_.Locate("caller", id), placed);
+}
+
+TEST_F(LocalActivationsTest, TheGrantOfACallerThatCrashesIsForgotten) {
+  const GrainId id = StartThreeParts();
+  world_.Try("caller", id);
+  world_.placers.at("caller")->Close();
+  world_.time.RunFor(milliseconds(10));
+  ASSERT_EQ(world_.node("owner").directory->stats().entries, 1);
+
+  world_.time.RunFor(seconds(1));
+
+  EXPECT_EQ(world_.node("owner").directory->stats().entries, 0);
+  EXPECT_EQ(world_.node("host").activations, 0);
+}
+
+// Members stop and resume owning partitions, and some miss views, while grains start and end and steps are late.
 class LocalStorm {
  public:
   explicit LocalStorm(uint64_t seed) : random_(SeededRandom(seed)) {
+    world_.level = seed % 4 == 0 ? 0 : kProtocolLevelMax;
+    world_.delay = [this](const std::string&) {
+      return milliseconds(random_->Below(random_->Below(4) == 0 ? 600 : 5));
+    };
     for (const std::string& name : names_) world_.AddWithTable(name);
     world_.Settle(names_);
   }

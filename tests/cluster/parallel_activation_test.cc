@@ -128,6 +128,34 @@ TEST_F(ParallelActivationTest, GrainsStartWhileTheExecutorIsBusy) {
   EXPECT_EQ(asked, absl::OkStatus());
 }
 
+TEST_F(ParallelActivationTest, GrainsStartOnThreeMembersWhileAllExecutorsAreBusy) {
+  const std::array peers{&StartPeer(), &StartPeer(), &StartPeer()};
+  for (Peer* peer : peers) ASSERT_TRUE(peer->AwaitMembers(3));
+  const auto grain = [&](int key) {
+    return peers[0]->system->Grain<BriefApi>(std::to_string(key));
+  };
+  for (int key = 0; key < 400; ++key) {  // these open the lanes, and wait for the reports
+    ASSERT_EQ(AskUntilItRuns(grain(key), "stay"), absl::OkStatus());
+  }
+  const auto released = std::make_shared<absl::Notification>();
+  for (Peer* peer : peers) {
+    const auto held = std::make_shared<absl::Notification>();
+    peer->node->executor().Post([held, released] {
+      held->Notify();
+      released->WaitForNotification();
+    });
+    held->WaitForNotification();
+  }
+
+  Status asked;
+  for (int key = 400; key < 460 && asked.ok(); ++key) {
+    asked = grain(key).Ask(std::string("stay"), kPatience / 2).status();
+  }
+  released->Notify();
+
+  EXPECT_EQ(asked, absl::OkStatus());
+}
+
 TEST_F(ParallelActivationTest, GrainsThatEndAtOnceRunOnceAndGetTellsInOrderWhileMembersChange) {
   constexpr int kGrains = 24;
   Peer& first = StartPeer();

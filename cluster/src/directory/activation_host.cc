@@ -54,6 +54,12 @@ void ActivationHost::OnView(const PartitionMap* before) {
 // Reports the activations here to the owner of their partitions. This member is in the view.
 void ActivationHost::Report(const Member& owner, const std::set<uint32_t>& partitions) {
   const Member& self = *core_.self_member();
+  if (core_.local->count(LocalActivations::Part::kHost) > 0) {
+    core_.local->HandOverIf([&](const GrainId& id, const LocalActivations::Record& record) {
+      return record.part == LocalActivations::Part::kHost &&
+             partitions.contains(PartitionOf(id, *core_.view));
+    });
+  }
   std::map<uint32_t, std::vector<v1::Activation>> by_partition;
   for (const auto& [id, hosted] : hosted_) {
     const uint32_t partition = PartitionOf(id, *core_.view);
@@ -246,7 +252,7 @@ void ActivationHost::End(const GrainId& id) {
 }
 
 void ActivationHost::OnDeactivated(const GrainId& id, const Epoch& epoch) {
-  // No owner has an entry for an activation that was never handed over.
+  // No role has an entry for an activation that this member has placed itself, and never handed over.
   if (core_.local->End(id, epoch)) return ended_.Add(id, epoch);
   core_.local->HandOver(id);  // it may have ended before its start was reported
   const auto found = hosted_.find(id);
@@ -292,7 +298,7 @@ void ActivationHost::OnQuery(const remoting::NodeIdentity&, const v1::Activation
   if (!id.ok()) return reply(id.status());
   const Epoch claimed = FromProto(query.claimed_gone());
   const Epoch asked = FromProto(query.refuse_up_to());
-  core_.local->HandOver(*id);
+  const LocalActivations::Claim claim = core_.local->Take(*id);  // until the epoch is refused
   const auto found = hosted_.find(*id);
   if (found == hosted_.end()) {
     if (!asked.IsZero()) ended_.Add(*id, asked);
@@ -365,7 +371,7 @@ void ActivationHost::Reset() {
   }
   hosted_.clear();
   unregistering_.clear();
-  ended_ = EndedEpochs(core_.options.ended_epochs_max);
+  ended_.Reset(core_.options.ended_epochs_max);
   failed_ = {};
 }
 
@@ -377,7 +383,11 @@ Epoch ActivationHost::EpochOf(const GrainId& id) const {
 std::vector<ActivationInfo> ActivationHost::hosted() const {
   std::vector<ActivationInfo> all;
   for (const auto& [id, hosted] : hosted_) all.push_back({id, hosted.epoch, hosted.state});
-  core_.local->AppendTo(&all);
+  core_.local->ForEach([&all](const GrainId& id, const LocalActivations::Record& record) {
+    if (record.part == LocalActivations::Part::kOwner) return;
+    using enum ActivationState;
+    all.push_back({id, record.epoch, record.is_active ? kActive : kActivating});
+  });
   return all;
 }
 

@@ -19,8 +19,9 @@ namespace quern::cluster::internal {
 
 class ActivationHost {
  public:
-  explicit ActivationHost(DirectoryCore& core)
-      : core_(core), ended_(core.options.ended_epochs_max) {}
+  explicit ActivationHost(DirectoryCore& core) : core_(core) {
+    ended_.Reset(core.options.ended_epochs_max);
+  }
 
   // `before` is the map of the view before; nullptr when a view was skipped. core_.view is the new
   // one. From here on orders of older views are refused.
@@ -46,7 +47,7 @@ class ActivationHost {
     return hosted_.contains(id) || !core_.local->EpochOf(id).IsZero();
   }
   Epoch EpochOf(const GrainId& id) const;  // zero if it is not hosted here
-  size_t size() const { return hosted_.size() + core_.local->size(); }
+  size_t size() const { return hosted_.size() + core_.local->hosted(); }
 
  private:
   using Callback = std::function<void()>;
@@ -86,7 +87,7 @@ class ActivationHost {
 
   DirectoryCore& core_;
   std::unordered_map<GrainId, Hosted, GrainIdHash> hosted_;
-  EndedEpochs ended_;
+  EndedEpochs& ended_ = core_.local->ended();
   FailedActivations failed_;
   // The large reports of this view, by their owner.
   std::map<remoting::ProcessId, std::weak_ptr<const OpenReport>> unanswered_;

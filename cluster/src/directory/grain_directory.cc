@@ -177,7 +177,7 @@ void GrainDirectory::OnView(const ViewPtr& view, bool continuous) {
       (continuous && core.view != nullptr && core.view->partition_count == view->partition_count) ||
       internal::Injected(internal::ProtocolFault::kOwnAcrossSkippedView);
   internal::PartitionMap next(view);
-  impl_->adopter.LeaveView(continuous ? &next : nullptr);
+  impl_->adopter.LeaveView(continuous ? view.get() : nullptr, continuous ? &next : nullptr);
   const internal::PartitionMap before = std::exchange(core.map, std::move(next));
   const ViewPtr previous = std::exchange(core.view, view);
   core.identity.process_id = core.self;
@@ -225,7 +225,7 @@ void GrainDirectory::Close() {
 
 void GrainDirectory::Reset(const remoting::ProcessId& new_self) {
   internal::DirectoryCore& core = impl_->core;
-  impl_->adopter.LeaveView(nullptr);
+  impl_->adopter.LeaveView(nullptr, nullptr);
   core.lifetime.emplace();
   core.serving_until = Time::min();
   core.local->SetServingUntil(Time::min());
@@ -278,19 +278,18 @@ DirectoryStats GrainDirectory::stats() const {
   DirectoryStats stats = impl_->core.stats;
   impl_->owner.FillStats(&stats);
   stats.locates_waiting += impl_->client.waiting();
-  stats.entries += impl_->core.local->size();
+  stats.entries += impl_->core.local->owned();
   stats.placements += impl_->core.local->placements();
   stats.hosted = impl_->host.size();
   return stats;
 }
 std::vector<DirectoryEntry> GrainDirectory::entries() const {
   std::vector<DirectoryEntry> all = impl_->owner.entries();
-  std::vector<ActivationInfo> local;
-  impl_->core.local->AppendTo(&local);
-  for (const ActivationInfo& grain : local) {
-    all.push_back(
-        {grain.id, grain.epoch, impl_->core.self, grain.state == ActivationState::kActive});
-  }
+  using internal::LocalActivations;
+  impl_->core.local->ForEach([&all](const GrainId& id, const LocalActivations::Record& record) {
+    if (record.part == LocalActivations::Part::kHost) return;
+    all.push_back({id, record.epoch, record.host, record.is_active});
+  });
   return all;
 }
 std::vector<ActivationInfo> GrainDirectory::hosted() const { return impl_->host.hosted(); }

@@ -63,7 +63,8 @@ const Member* HostSelector::LeastLoaded(std::vector<const Member*> candidates) {
   }
   return *std::ranges::min_element(candidates, {}, [this](const Member* member) {
     const Load& load = LoadOf(*member);
-    const size_t local = member->process_id == core_.self ? core_.local->size() : 0;
+    const size_t local =
+        member->process_id == core_.self ? core_.local->count(LocalActivations::Part::kBoth) : 0;
     return std::pair(load.pressure, load.activations + local);
   });
 }

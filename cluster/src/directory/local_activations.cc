@@ -9,6 +9,12 @@ constexpr size_t kLocalShards = 32;
 // More activations than this start only through the executor, which has a limit of its own.
 constexpr size_t kStartingPerShardMax = 256;
 
+bool Repeats(const LocalActivations::Record& wanted, const LocalActivations::Record& known) {
+  if (wanted.part != known.part || wanted.host != known.host) return false;
+  return wanted.epoch.counter == 0 ? wanted.epoch.home_term == known.epoch.home_term
+                                   : wanted.epoch == known.epoch;
+}
+
 }  // namespace
 
 LocalActivations::LocalActivations(Activate activate, std::shared_ptr<Executor> executor,
@@ -20,47 +26,72 @@ LocalActivations::LocalActivations(Activate activate, std::shared_ptr<Executor> 
 
 // ---- Any thread
 
-bool LocalActivations::TryActivate(const GrainId& id, Time deadline,
-                                   GrainDirectory::LocateDone done) {
-  if (!enabled()) return false;
+std::shared_ptr<const LocalPermit> LocalActivations::PermitFor(const GrainId& id) {
+  Shard& shard = shards_[IndexOf(GrainIdHash()(id))];
+  const absl::MutexLock placing(&shard.placing);
+  return shard.permit;
+}
+
+void LocalActivations::TakeStep(const GrainId& id, const PlacementStep& step, bool only_new,
+                                StepDone done) {
+  if (const std::optional<StepResult> result = Begin(id, step, only_new, done)) done(*result);
+}
+
+std::optional<StepResult> LocalActivations::Begin(const GrainId& id, const PlacementStep& step,
+                                                  bool only_new, StepDone& done) {
   const size_t hash = GrainIdHash()(id);
   Shard& shard = shards_[IndexOf(hash)];
   const absl::MutexLock placing(&shard.placing);
-  if (shard.permit == nullptr || !shard.permit->Covers(id) || shard.claims.contains(hash)) {
-    return false;
+  if (shard.permit == nullptr || shard.claims.contains(hash)) return StepResult();
+  const std::optional<Part> part = shard.permit->PartIn(id, step);
+  if (!part.has_value() || clock_->Now() >= shard.serving_until) return StepResult();
+  if (part == Part::kOwner && step.epoch.counter != 0) {
+    Settle(shard, id, step.epoch);
+    return StepResult();
   }
-  const Time now = clock_->Now();
-  if (now >= shard.serving_until || deadline < TimeAfter(now, kLocalDeadlineMin)) return false;
-  Epoch epoch;
+  Record record{.epoch = step.epoch, .host = step.host, .part = *part};
   {
     const absl::MutexLock lock(&shard.mutex);
-    if (shard.starting.size() >= kStartingPerShardMax || shard.active.contains(id)) return false;
-    const auto [start, is_new] = shard.starting.try_emplace(id);
-    if (!is_new) return false;
-    start->second = {shard.permit->LocationAt(NextCounter()), std::move(done), deadline};
-    epoch = start->second.location.epoch;
-    ++placements_;
+    if (const auto known = shard.active.find(id); known != shard.active.end()) {
+      return !only_new && Repeats(record, known->second) ? StepResult{known->second.epoch, true}
+                                                         : StepResult();
+    }
+    if (!shard.permit->IsOfThisView(step.epoch)) return StepResult();
+    if (shard.starting.size() >= kStartingPerShardMax || shard.starting.contains(id))
+      return StepResult();
+    if (part != Part::kHost) {
+      record.epoch.counter = NextCounter();
+      ++placements_;
+    } else if (step.epoch <= ended_.Below(id, step.epoch.home_term)) {
+      return StepResult();
+    }
+    ++CountOf(*part);
+    shard.starting.emplace(id, Start{record, part == Part::kOwner ? nullptr : std::move(done)});
   }
   WatchStarts();
-  activate_(id, epoch,
-            [self = shared_from_this(), id, epoch](const StatusOr<ActivationInfo>& info) {
-              self->OnStarted(id, epoch, info);
-            });
-  return true;
+  if (part == Part::kOwner) return StepResult{record.epoch};
+  activate_(id, record.epoch,
+            [self = shared_from_this(), id, epoch = record.epoch](
+                const StatusOr<ActivationInfo>& info) { self->OnStarted(id, epoch, info); });
+  return std::nullopt;
+}
+
+std::optional<StepDone> LocalActivations::Settle(Shard& shard, const GrainId& id,
+                                                 const Epoch& epoch) {
+  const absl::MutexLock lock(&shard.mutex);
+  const auto found = shard.starting.find(id);
+  if (found == shard.starting.end() || found->second.record.epoch != epoch) return std::nullopt;
+  const auto start = shard.starting.extract(found);
+  start.mapped().record.is_active = true;
+  shard.active.emplace(std::move(start.key()), start.mapped().record);
+  return std::move(start.mapped().caller);
 }
 
 void LocalActivations::OnStarted(const GrainId& id, const Epoch& epoch,
                                  const StatusOr<ActivationInfo>& info) {
   if (info.ok() && info->epoch == epoch) {
     Shard& shard = shards_[IndexOf(GrainIdHash()(id))];
-    absl::ReleasableMutexLock lock(&shard.mutex);
-    const auto found = shard.starting.find(id);
-    if (found != shard.starting.end() && found->second.location.epoch == epoch) {
-      const auto start = shard.starting.extract(found);
-      shard.active.emplace(id, epoch);
-      lock.Release();
-      return start.mapped().caller(std::move(start.mapped().location));
-    }
+    if (const auto caller = Settle(shard, id, epoch)) return (*caller)({epoch, true});
   }
   executor_->Post([self = shared_from_this(), id, epoch, info] {
     if (self->roles_ == nullptr) return;
@@ -69,7 +100,7 @@ void LocalActivations::OnStarted(const GrainId& id, const Epoch& epoch,
   });
 }
 
-// HandOverSlowOnes() clears the flag before it locks the shards, and TryActivate() reads it after it has
+// HandOverSlowOnes() clears the flag before it locks the shards, and Begin() reads it after it has
 // added its grain under that lock. So either the timer sees the grain, or the thread sets a new timer.
 void LocalActivations::WatchStarts() {
   if (watching_.load() || watching_.exchange(true)) return;
@@ -127,9 +158,10 @@ LocalActivations::Claim LocalActivations::Take(const GrainId& id) {
     shard.claims.insert(hash);
   }
   Claim claim(this, hash);
-  if (std::optional<Grain> grain = Extract(shard, id)) {
-    ++removed_;
-    roles_->Adopt(id, *std::move(grain));
+  if (const std::optional<Start> taken = Extract(shard, id)) {
+    --CountOf(taken->record.part);
+    roles_->Adopt(id, taken->record);
+    if (taken->caller) taken->caller({});
   }
   return claim;
 }
@@ -140,29 +172,20 @@ void LocalActivations::Release(size_t hash) {
   shard.claims.erase(shard.claims.find(hash));
 }
 
-std::optional<LocalActivations::Grain> LocalActivations::Extract(Shard& shard, const GrainId& id) {
+std::optional<LocalActivations::Start> LocalActivations::Extract(Shard& shard, const GrainId& id) {
   const absl::MutexLock lock(&shard.mutex);
-  if (const auto active = shard.active.extract(id)) return Grain{active.mapped()};
+  if (const auto active = shard.active.extract(id)) return Start{active.mapped()};
   const auto starting = shard.starting.extract(id);
   if (starting.empty()) return std::nullopt;
-  Start& start = starting.mapped();
-  return Grain{start.location.epoch, std::move(start.caller), start.deadline};
+  return std::move(starting.mapped());
 }
 
-void LocalActivations::HandOverIf(absl::FunctionRef<bool(const GrainId&)> selects) {
-  for (Shard& shard : shards_) {
-    std::vector<GrainId> ids;
-    {
-      const absl::MutexLock lock(&shard.mutex);
-      for (const auto& [id, start] : shard.starting) {
-        if (selects(id)) ids.push_back(id);
-      }
-      for (const auto& [id, epoch] : shard.active) {
-        if (selects(id)) ids.push_back(id);
-      }
-    }
-    for (const GrainId& id : ids) HandOver(id);
-  }
+void LocalActivations::HandOverIf(absl::FunctionRef<bool(const GrainId&, const Record&)> selects) {
+  std::vector<GrainId> ids;
+  ForEach([&](const GrainId& id, const Record& record) {
+    if (selects(id, record)) ids.push_back(id);
+  });
+  for (const GrainId& id : ids) HandOver(id);
 }
 
 void LocalActivations::HandOverStarting() {
@@ -174,9 +197,10 @@ bool LocalActivations::End(const GrainId& id, const Epoch& epoch) {
   Shard& shard = shards_[IndexOf(GrainIdHash()(id))];
   const absl::MutexLock lock(&shard.mutex);
   const auto found = shard.active.find(id);
-  if (found == shard.active.end() || found->second != epoch) return false;
+  if (found == shard.active.end() || found->second.epoch != epoch) return false;
+  if (found->second.part != Part::kBoth) return false;
   shard.active.erase(found);
-  ++removed_;
+  --CountOf(Part::kBoth);
   return true;
 }
 
@@ -184,20 +208,20 @@ Epoch LocalActivations::EpochOf(const GrainId& id) const {
   if (!enabled()) return {};
   const Shard& shard = shards_[IndexOf(GrainIdHash()(id))];
   const absl::MutexLock lock(&shard.mutex);
-  if (const auto found = shard.active.find(id); found != shard.active.end()) return found->second;
+  const auto hosted = [](const Record& its) {
+    return its.part == Part::kOwner ? Epoch() : its.epoch;
+  };
+  if (const auto found = shard.active.find(id); found != shard.active.end())
+    return hosted(found->second);
   const auto found = shard.starting.find(id);
-  return found == shard.starting.end() ? Epoch() : found->second.location.epoch;
+  return found == shard.starting.end() ? Epoch() : hosted(found->second.record);
 }
 
-void LocalActivations::AppendTo(std::vector<ActivationInfo>* all) const {
+void LocalActivations::ForEach(absl::FunctionRef<void(const GrainId&, const Record&)> visit) const {
   for (const Shard& shard : shards_) {
     const absl::MutexLock lock(&shard.mutex);
-    for (const auto& [id, start] : shard.starting) {
-      all->push_back({id, start.location.epoch, ActivationState::kActivating});
-    }
-    for (const auto& [id, epoch] : shard.active) {
-      all->push_back({id, epoch, ActivationState::kActive});
-    }
+    for (const auto& [id, start] : shard.starting) visit(id, start.record);
+    for (const auto& [id, record] : shard.active) visit(id, record);
   }
 }
 

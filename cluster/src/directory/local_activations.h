@@ -1,21 +1,22 @@
-// The activations that calling threads have placed on this member without the executor.
+// The placements and activations that workers have made on this member without the executor.
 //
-// If a member both owns a grain's partition and is its host, no other member takes part in the placement.
-// The calling thread then does the work of all three roles, under the lock of one shard.
-//
-//   if (!local.TryActivate(id, deadline, done)) PostToExecutor(..directory.Locate(id, ..));
+// A placement has three steps. The owner of the partition grants an epoch, the host starts the grain under it, and
+// the owner notes that. Each step runs on the thread that asks for it, under the lock of one shard. WorkerPlacer
+// leads from one to the next. A member that is both owner and host takes all steps at once.
 //
 // Two rules keep the invariants of the directory:
-//   - A thread places a grain only under a LocalPermit. The executor withdraws it before a view, a freeze or
+//   - A thread takes a step only under a LocalPermit. The executor withdraws it before a view, a freeze or
 //     a retirement takes effect, and that waits for the threads which are using it.
 //   - A grain is either in this table or in those of the roles, never in both. Each record of a role holds a
-//     Claim, which keeps threads from placing the grain. Taking a Claim hands an activation over to the roles.
+//     Claim, which keeps threads from placing the grain. Taking a Claim hands a record over to the roles.
 // So only the plain case is handled here. An activation that fails, is slow, or that another member asks
-// about is handed over, and continues as one that its host has reported.
+// about is handed over, and continues as one that its host has reported. A grant that is not confirmed continues
+// as an order whose answer was lost: the owner asks the host, which then refuses that epoch unless it has begun.
 
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_LOCAL_ACTIVATIONS_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_LOCAL_ACTIVATIONS_H_
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -32,17 +33,28 @@
 #include <absl/functional/function_ref.h>
 #include <absl/synchronization/mutex.h>
 
+#include "directory/past_activations.h"
 #include "quern/cluster/grain_directory.h"
 
 namespace quern::cluster::internal {
 
 class LocalPermit;
 
-// An activation that has not started after one to two times this is handed over, because only the
-// executor has timers for its caller.
+// A grain that is not known to have started after one to two times this is handed over, because only the
+// executor has timers for it.
 inline constexpr Duration kLocalStartPatience = std::chrono::milliseconds(100);
-// A caller with less time than this is left to the executor from the beginning.
-inline constexpr Duration kLocalDeadlineMin = std::chrono::milliseconds(500);
+
+// One step of a placement. An epoch without a counter asks the owner for one.
+struct PlacementStep {
+  remoting::ProcessId host{};
+  Epoch epoch{};
+};
+
+struct StepResult {
+  Epoch epoch{};  // zero if the grain is left to GrainDirectory::Locate()
+  bool is_active = false;
+};
+using StepDone = std::function<void(const StepResult&)>;
 
 // Shared, because the runtime may report a start after the node was destroyed.
 class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
@@ -50,18 +62,21 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
   // As NetworkPort::Activate(). Thread-safe. Within the call, `done` may only report a failure.
   using Activate = std::function<void(const GrainId&, const Epoch&, DirectoryPort::ActivateDone)>;
 
-  // An activation that is handed over.
-  struct Grain {
+  // What this member is for a grain.
+  enum class Part : uint8_t { kOwner, kHost, kBoth };
+
+  struct Record {
     Epoch epoch;
-    GrainDirectory::LocateDone caller{};  // empty once it is active
-    Time deadline = kNever;               // of the caller
+    remoting::ProcessId host{};
+    Part part = Part::kBoth;
+    bool is_active = false;
   };
 
   // The roles of the directory. They are called on the executor, and no lock is held.
   class Roles {
    public:
     virtual ~Roles() = default;
-    virtual void Adopt(const GrainId& id, Grain grain) = 0;
+    virtual void Adopt(const GrainId& id, const Record& record) = 0;
     // Reports the result of an activation that was adopted while it started.
     virtual void OnStarted(const GrainId& id, const Epoch& epoch,
                            const StatusOr<ActivationInfo>& info) = 0;
@@ -96,10 +111,17 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
   // `executor` is that of the directory. `clock` is used only while there is a permit.
   LocalActivations(Activate activate, std::shared_ptr<Executor> executor, Clock& clock);
 
-  // Activates the grain here, if the permit covers it and the directory knows nothing about it. Otherwise
-  // returns false and drops `done`. `done` is as in GrainDirectory::Locate(), but may get this activation
-  // on any thread, even before the call has returned. Thread-safe.
-  bool TryActivate(const GrainId& id, Time deadline, GrainDirectory::LocateDone done);
+  // ---- Thread-safe
+
+  // Returns null while there is none. The grain only chooses the shard.
+  std::shared_ptr<const LocalPermit> PermitFor(const GrainId& id);
+
+  // Takes the step, if the permit covers it and the roles know nothing about the grain. An active grain
+  // is found, unless `only_new`. `done` runs on any thread, perhaps within the call.
+  void TakeStep(const GrainId& id, const PlacementStep& step, bool only_new, StepDone done);
+
+  // The epochs that this host refuses. Add one only while the grain is claimed, unless this member owns it.
+  EndedEpochs& ended() { return ended_; }
 
   // ---- Executor only
 
@@ -113,16 +135,19 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
   // Claims the grain, and hands its activation over if it is in this table.
   Claim Take(const GrainId& id);
   void HandOver(const GrainId& id) { Take(id); }
-  void HandOverIf(absl::FunctionRef<bool(const GrainId&)> selects);
+  void HandOverIf(absl::FunctionRef<bool(const GrainId&, const Record&)> selects);
   void HandOverStarting();
 
-  // Forgets an activation that has ended. Returns false if it is not active in this table.
+  // Forgets an activation that has ended. Returns false unless it is active in this table as Part::kBoth.
   bool End(const GrainId& id, const Epoch& epoch);
 
-  Epoch EpochOf(const GrainId& id) const;  // zero if it is not in this table
-  void AppendTo(std::vector<ActivationInfo>* all) const;
+  Epoch EpochOf(const GrainId& id) const;  // zero unless this table has it as the host
+  // `visit` runs under a lock.
+  void ForEach(absl::FunctionRef<void(const GrainId&, const Record&)> visit) const;
   uint64_t placements() const { return placements_.load(); }
-  size_t size() const { return placements() - removed_; }
+  size_t count(Part part) const { return counts_[static_cast<size_t>(part)].load(); }
+  size_t hosted() const { return count(Part::kHost) + count(Part::kBoth); }
+  size_t owned() const { return count(Part::kOwner) + count(Part::kBoth); }
 
   // The counter of the epochs that this member assigns, here and as PartitionOwner.
   uint64_t counter() const { return counter_.load(); }
@@ -131,9 +156,8 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
 
  private:
   struct Start {
-    Location location;
-    GrainDirectory::LocateDone caller;
-    Time deadline;
+    Record record;
+    StepDone caller{};
     bool is_old = false;  // HandOverSlowOnes() has seen it
   };
 
@@ -148,13 +172,19 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
 
     mutable absl::Mutex mutex;
     std::unordered_map<GrainId, Start, GrainIdHash> starting ABSL_GUARDED_BY(mutex);
-    std::unordered_map<GrainId, Epoch, GrainIdHash> active ABSL_GUARDED_BY(mutex);
+    std::unordered_map<GrainId, Record, GrainIdHash> active ABSL_GUARDED_BY(mutex);
   };
 
   // Uses the high bits, because the tables inside the shard use the low ones.
   size_t IndexOf(size_t hash) const { return (hash >> 48) % shards_.size(); }
   void Release(size_t hash);
-  std::optional<Grain> Extract(Shard& shard, const GrainId& id);
+  // Returns the result of the step, or nothing if an activation has begun, which takes `done`.
+  std::optional<StepResult> Begin(const GrainId& id, const PlacementStep& step, bool only_new,
+                                  StepDone& done);
+  // Moves a starting grain to the active ones. Returns its caller, or nothing if it does not start here.
+  static std::optional<StepDone> Settle(Shard& shard, const GrainId& id, const Epoch& epoch);
+  std::atomic<size_t>& CountOf(Part part) { return counts_[static_cast<size_t>(part)]; }
+  std::optional<Start> Extract(Shard& shard, const GrainId& id);
   void OnStarted(const GrainId& id, const Epoch& epoch, const StatusOr<ActivationInfo>& info);
   void WatchStarts();
   void HandOverSlowOnes();
@@ -165,11 +195,12 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
   const std::shared_ptr<Executor> executor_;
   Clock* const clock_ = nullptr;
   std::vector<Shard> shards_;
-  Roles* roles_ = nullptr;             // executor only
-  uint64_t removed_ = 0;               // executor only
+  Roles* roles_ = nullptr;  // executor only
+  EndedEpochs ended_{kEndedActivationsMax};
   std::atomic<bool> watching_{false};  // a timer will call HandOverSlowOnes()
   alignas(64) std::atomic<uint64_t> counter_{0};
   std::atomic<uint64_t> placements_{0};
+  std::array<std::atomic<size_t>, 3> counts_{};  // by Part
 };
 
 }  // namespace quern::cluster::internal

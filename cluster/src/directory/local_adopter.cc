@@ -35,17 +35,21 @@ void LocalAdopter::Withdraw() {
   if (std::exchange(permit_, nullptr) != nullptr) core_.local->SetPermit(nullptr);
 }
 
-void LocalAdopter::LeaveView(const PartitionMap* next) {
+void LocalAdopter::LeaveView(const View* next, const PartitionMap* map) {
   Withdraw();
-  if (core_.local->size() == 0) return;
+  if (core_.local->owned() + core_.local->hosted() == 0) return;
   std::vector<bool> kept = owner_.partitions().Complete();
   kept.resize(core_.view->partition_count);
   for (uint32_t partition = 0; partition < kept.size(); ++partition) {
-    const Member* const owner = next == nullptr ? nullptr : next->Owner(partition);
+    const Member* const owner = map == nullptr ? nullptr : map->Owner(partition);
     if (owner == nullptr || owner->process_id != core_.self) kept[partition] = false;
   }
   leaves_view_ = true;
-  core_.local->HandOverIf([&](const GrainId& id) { return !kept[PartitionOf(id, *core_.view)]; });
+  core_.local->HandOverIf([&](const GrainId& id, const LocalActivations::Record& record) {
+    if (next == nullptr) return true;
+    if (record.part == LocalActivations::Part::kHost) return false;  // a report takes it
+    return !kept[PartitionOf(id, *core_.view)] || next->Find(record.host) == nullptr;
+  });
   leaves_view_ = false;
 }
 
@@ -54,12 +58,11 @@ void LocalAdopter::Close() {
   core_.local->HandOverStarting();
 }
 
-void LocalAdopter::Adopt(const GrainId& id, LocalActivations::Grain grain) {
-  const bool is_active = !grain.caller;
-  host_.Adopt(id, grain.epoch, is_active);
+void LocalAdopter::Adopt(const GrainId& id, const LocalActivations::Record& record) {
+  using enum LocalActivations::Part;
+  if (record.part != kOwner) host_.Adopt(id, record.epoch, record.is_active);
   // The owner would forget the entry again with the next view.
-  if (!leaves_view_) owner_.Adopt(id, grain.epoch, is_active);
-  if (!is_active) client_.Locate(id, Epoch(), grain.deadline, std::move(grain.caller));
+  if (record.part != kHost && !leaves_view_) owner_.Adopt(id, record);
 }
 
 void LocalAdopter::OnStarted(const GrainId& id, const Epoch& epoch,

@@ -1,5 +1,5 @@
 // The LocalAdopter connects LocalActivations to the three roles. It gives and withdraws the permit, and takes
-// the activations that are handed over to the owner, the host and the caller's role. Executor only.
+// the records that are handed over to the owner and the host. Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_LOCAL_ADOPTER_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_LOCAL_ADOPTER_H_
@@ -25,15 +25,16 @@ class LocalAdopter final : private LocalActivations::Roles {
   // Gives the permit that the state of the directory allows now, or withdraws it.
   void UpdatePermit();
 
-  // Withdraws the permit, and adopts the activations of the partitions that this member does not keep in the
-  // next view, so that it reports them. `next` is null if it keeps none. Call it before core.view changes.
-  void LeaveView(const PartitionMap* next);
+  // Withdraws the permit, and takes the records of the partitions that this member does not keep in the next
+  // view, and of the hosts that have left. `next` and its `map` are null if nothing is kept. Call it before
+  // core.view changes.
+  void LeaveView(const View* next, const PartitionMap* map);
 
   // Withdraws the permit, and adopts the activations whose callers wait.
   void Close();
 
  private:
-  void Adopt(const GrainId& id, LocalActivations::Grain grain) override;
+  void Adopt(const GrainId& id, const LocalActivations::Record& record) override;
   void OnStarted(const GrainId& id, const Epoch& epoch,
                  const StatusOr<ActivationInfo>& info) override;
   void OnSlowOnesAdopted() override { UpdatePermit(); }

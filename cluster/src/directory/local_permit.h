@@ -1,5 +1,5 @@
-// A LocalPermit names the grains that this member, as their owner, would place on itself in one view without
-// asking anything. It does not change, so any thread may read it.
+// A LocalPermit names the grains whose hosts follow from one view alone, and the steps that the workers of this
+// member may take for them. It does not change, so any thread may read it.
 
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_LOCAL_PERMIT_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_LOCAL_PERMIT_H_
@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,19 +20,37 @@ class LocalPermit {
   // `partitions` are those that this member owns and has all reports on. It is in core.view.
   LocalPermit(const DirectoryCore& core, std::vector<bool> partitions);
 
-  bool Covers(const GrainId& id) const;
+  struct Plan {
+    const Member* owner = nullptr;
+    const Member* host = nullptr;
+  };
+  // Returns the members that place the grain for a caller here, or nothing if that needs their executors.
+  std::optional<Plan> PlanFor(const GrainId& id) const;
 
-  // Returns the location of an activation here whose epoch has that counter.
-  Location LocationAt(uint64_t counter) const;
+  // Returns what this member is in the step, or nothing if the step is not its to take.
+  std::optional<LocalActivations::Part> PartIn(const GrainId& id, const PlacementStep& step) const;
 
+  // Returns an epoch of this view without a counter.
+  Epoch EpochUnder(uint64_t term) const {
+    return {term, view_->control_plane_incarnation, view_->version, 0};
+  }
+  bool IsOfThisView(const Epoch& epoch) const {
+    return epoch.view_version == view_->version &&
+           epoch.incarnation == view_->control_plane_incarnation;
+  }
+
+  const Member* self() const { return self_; }
   const std::vector<bool>& partitions() const { return partitions_; }
 
  private:
   const ViewPtr view_;
+  const PartitionMap map_;
   const Member* const self_;
   const std::vector<bool> partitions_;
   // The members among which the hash chooses, by kind.
   std::map<std::string, std::vector<const Member*>, std::less<>> hosts_;
+  // An owner that compares loads counts its grains by host, which LocalActivations does not.
+  bool counts_loads_ = false;
 };
 
 }  // namespace quern::cluster::internal

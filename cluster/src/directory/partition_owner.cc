@@ -106,13 +106,18 @@ void PartitionOwner::Merge(const remoting::ProcessId& host, const v1::Activation
   entry.confirmed = activation.state() == v1::ACTIVATION_STATE_ACTIVE;
 }
 
-void PartitionOwner::Adopt(const GrainId& id, const Epoch& epoch, bool is_active) {
+void PartitionOwner::Adopt(const GrainId& id, const LocalActivations::Record& record) {
   Entry& entry = entries_.Of(id);
   QUERN_DCHECK(entry.phase == Phase::kUnplaced);
-  entries_.SetHost(entry, core_.self, epoch);
+  entries_.SetHost(entry, record.host, record.epoch);
   entry.phase = Phase::kActive;
-  entry.confirmed = is_active;
-  if (!is_active) entry.ordered = core_.clock.Now();
+  entry.confirmed = record.is_active;
+  if (record.is_active) return;
+  entry.ordered = core_.clock.Now();
+  // A caller on another member may have crashed, and would then never ask.
+  core_.After(Duration::zero(), [this, id, ticket = entries_.NewTicket(entry)] {
+    if (entries_.Awaiting(id, ticket) != nullptr) Advance(id);
+  });
 }
 
 void PartitionOwner::TellSurplus(const remoting::ProcessId& host, const GrainId& id) {
@@ -133,6 +138,7 @@ void PartitionOwner::OnUnregister(const remoting::NodeIdentity& from,
   if (!partitions_.Owns(*id)) {
     return reply(NotOwner("unregister " + id->ToString() + ": not the owner"));
   }
+  core_.local->HandOver(*id);
   Entry* const entry = entries_.Find(*id);
   const bool ours =
       entry != nullptr && entry->phase != Phase::kUnplaced && entry->host == from.process_id &&

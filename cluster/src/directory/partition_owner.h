@@ -56,8 +56,8 @@ class PartitionOwner {
                  const ReplyTo<v1::LocateReply>& reply);
   void OnMoveAnnounced(const remoting::NodeIdentity& from, const v1::MoveAnnounced& move);
 
-  // Takes over an activation of LocalActivations, as if this member had reported it.
-  void Adopt(const GrainId& id, const Epoch& epoch, bool is_active);
+  // Takes over a record of LocalActivations, as if its host had reported it.
+  void Adopt(const GrainId& id, const LocalActivations::Record& record);
 
   const OwnedPartitions& partitions() const { return partitions_; }
   const StartBarrier& barrier() const { return barrier_; }

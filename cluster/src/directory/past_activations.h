@@ -14,6 +14,9 @@
 #include <unordered_map>
 #include <utility>
 
+#include <absl/base/thread_annotations.h>
+#include <absl/synchronization/mutex.h>
+
 #include "quern/cluster/limits.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/epoch.h"
@@ -27,11 +30,22 @@ namespace quern::cluster::internal {
 // attempt; accepting one that should be refused would break the directory's guarantee.
 //
 // The minimum has no term: an owner can raise its counter, but never the term of a grain's home.
+// Thread-safe.
 class EndedEpochs {
  public:
   explicit EndedEpochs(size_t max) : max_(max) {}
 
+  // Forgets all epochs, and sets the limit.
+  void Reset(size_t max) {
+    const absl::MutexLock lock(&mutex_);
+    max_ = max;
+    by_id_.clear();
+    order_.clear();
+    floor_ = {};
+  }
+
   void Add(const GrainId& id, const Epoch& epoch) {
+    const absl::MutexLock lock(&mutex_);
     const auto [entry, added] = by_id_.try_emplace(id, epoch);
     if (!added) {
       entry->second = std::max(entry->second, epoch);
@@ -48,22 +62,29 @@ class EndedEpochs {
 
   // An activation of `id` under that term must have a higher epoch than this one.
   Epoch Below(const GrainId& id, uint64_t term = 0) const {
+    const absl::MutexLock lock(&mutex_);
     Epoch floor = floor_;
     floor.home_term = term;
-    return std::max(Last(id), floor);
+    return std::max(Find(id), floor);
   }
 
   // Returns the last epoch; zero when unknown.
   Epoch Last(const GrainId& id) const {
+    const absl::MutexLock lock(&mutex_);
+    return Find(id);
+  }
+
+ private:
+  Epoch Find(const GrainId& id) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     const auto found = by_id_.find(id);
     return found == by_id_.end() ? Epoch{} : found->second;
   }
 
- private:
-  size_t max_;
-  std::unordered_map<GrainId, Epoch, GrainIdHash> by_id_;
-  std::deque<GrainId> order_;
-  Epoch floor_;
+  mutable absl::Mutex mutex_;
+  size_t max_ ABSL_GUARDED_BY(mutex_);
+  std::unordered_map<GrainId, Epoch, GrainIdHash> by_id_ ABSL_GUARDED_BY(mutex_);
+  std::deque<GrainId> order_ ABSL_GUARDED_BY(mutex_);
+  Epoch floor_ ABSL_GUARDED_BY(mutex_);
 };
 
 // The reasons why activations failed before they served anything, kept for some time under their

@@ -52,6 +52,7 @@ NodeImpl::~NodeImpl() {
     retirement_.reset();
     fitness_.reset();
     if (caller_ != nullptr) caller_->Stop();
+    if (placer_ != nullptr) placer_->Close();
     if (actors_ != nullptr) actors_->Stop();
     if (directory_ != nullptr) directory_->Close();  // peers repeat their requests at other members
     directory_.reset();
@@ -81,7 +82,7 @@ Status NodeImpl::StartSimulated(std::function<void(const Status&)> joined) {
   executor().Post([this, joined = std::move(joined)] {
     BeginJoin([this, joined](const Status& status) {
       if (status.ok()) context_.port.SetRouter(router_.get());
-      if (status.ok()) protocol_port_->OnRouterSet();
+      if (status.ok()) OnRouterSet();
       joined(status);
     });
   });
@@ -94,7 +95,7 @@ Status NodeImpl::Start() {
   if (Status status = gossip_.Start(); !status.ok()) return status;
   if (Status status = Join(); !status.ok()) return status;
   context_.port.SetRouter(router_.get());
-  executor().Post([this] { protocol_port_->OnRouterSet(); });
+  executor().Post([this] { OnRouterSet(); });
   if (Status met = gossip_.AwaitPeers(); !met.ok()) {
     RunOnExecutor(options_.lease.length, [this](const auto& done) {
       membership_->Close(done);
@@ -135,7 +136,7 @@ Status NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   context_.network = std::move(network);
   const std::string& address = context_.network->identity().advertised_address;
   context_.port.SetProcessAddress(ActorAddress{{address, context_.process_id}, ""}.ToString());
-  local_ = LocalActivationsOf(context_);
+  placer_ = NewWorkerPlacer(context_);
   caller_ = std::make_unique<GrainCaller>(
       GrainCaller::Options{.sender_flush = options_.lease.length, .inspect = &inspect_}, locator(),
       *context_.network, &context_.port, executor(), *options_.clock);
@@ -180,9 +181,9 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   views_.SetStoreId(store.id);
   protocol_port_ = std::make_unique<ProtocolPort>(
       context_, system_, [this](uint64_t at_least) { membership_->OnHigherVersion(at_least); });
-  directory_ = std::make_unique<GrainDirectory>(DirectoryOptionsFrom(context_, local_), executor(),
-                                                *options_.clock, *options_.random, *options_.logger,
-                                                protocol_port_.get());
+  directory_ = std::make_unique<GrainDirectory>(DirectoryOptionsFrom(context_, placer_->local()),
+                                                executor(), *options_.clock, *options_.random,
+                                                *options_.logger, protocol_port_.get());
   relocator_ = std::make_unique<Relocator>(context_, system_, *directory_, records_, store.id);
   protocol_port_->SetRelocator(relocator_.get());
   MembershipOptions membership = MembershipOptionsFrom(options_);
@@ -427,6 +428,7 @@ void NodeImpl::OnDeactivated(const GrainId& id, const Epoch& epoch) {
 void NodeImpl::OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::UserMessage& message,
                                  Credit credit, remoting::Replier replier) {
   if (!client_rules_.Admit(from, message, replier, *options_.logger)) return;
+  if (TakeStep(from, message, replier)) return;
   receiver_->Receive(from, message, std::move(credit), std::move(replier));
 }
 
@@ -434,6 +436,7 @@ void NodeImpl::OnLaneMessage(size_t reader, const remoting::NodeIdentity& from,
                              remoting::UserMessage& message, Credit credit,
                              remoting::Replier replier) {
   if (!client_rules_.Admit(from, message, replier, *options_.logger)) return;
+  if (TakeStep(from, message, replier)) return;
   receiver_->ReceiveOnLane(reader, from, message, std::move(credit), std::move(replier));
 }
 

@@ -9,7 +9,6 @@
 #include <optional>
 
 #include "coordination/system_end.h"
-#include "directory/local_activations.h"
 #include "node/address_watch.h"
 #include "node/client_rules.h"
 #include "node/cluster_report.h"
@@ -20,6 +19,7 @@
 #include "node/member_router.h"
 #include "node/node_context.h"
 #include "node/node_gossip.h"
+#include "node/placement_steps.h"
 #include "node/protocol_port.h"
 #include "node/remote_actors.h"
 #include "node/retirement.h"
@@ -71,7 +71,7 @@ class NodeImpl : public Node,
   // Locator; thread-safe
   bool TryActivateHere(const GrainId& id, Time deadline,
                        GrainDirectory::LocateDone&& done) override {
-    return local_ != nullptr && local_->TryActivate(id, deadline, std::move(done));
+    return placer_->TryPlace(id, deadline, std::move(done));
   }
 
   // ---- Everything below: executor only
@@ -161,6 +161,17 @@ class NodeImpl : public Node,
   bool IsMember(const remoting::NodeIdentity& peer) const {
     return peer.role == remoting::NodeRole::kNode && peer.datacenter == options_.datacenter;
   }
+  // Returns true if the message is a step of a placement, and takes `replier`. Thread-safe.
+  bool TakeStep(const remoting::NodeIdentity& from, const remoting::UserMessage& message,
+                remoting::Replier& replier) {
+    if (message.type_name != kPlacementStepType || !replier || !IsMember(from)) return false;
+    AnswerPlacementStep(*placer_, message, std::move(replier));
+    return true;
+  }
+  void OnRouterSet() {
+    protocol_port_->OnRouterSet();
+    placer_->Open();
+  }
   void Remove(const Member& member);
 
   Status SetDrained(bool drained, Duration timeout);
@@ -187,8 +198,8 @@ class NodeImpl : public Node,
   ViewPublisher views_{context_.process_id};
   ScopedControlPlane records_{*options_.records};  // callbacks of both planes post to the executor
   ScopedControlPlane leases_{*options_.leases};
-  std::optional<ScopedControlPlane> global_;           // in a datacenter
-  std::shared_ptr<internal::LocalActivations> local_;  // set before caller_; null in a datacenter
+  std::optional<ScopedControlPlane> global_;        // in a datacenter
+  std::shared_ptr<internal::WorkerPlacer> placer_;  // set before caller_
 
   // Executor only. The protocols and the network are destroyed there, before the other parts.
   NodeGossip gossip_;

@@ -22,14 +22,6 @@
 
 namespace quern::cluster {
 
-// Returns null in a datacenter, where the extension decides first whether a grain may be activated.
-inline std::shared_ptr<internal::LocalActivations> LocalActivationsOf(const NodeContext& context) {
-  if (context.options.extension != nullptr) return nullptr;
-  return std::make_shared<internal::LocalActivations>(
-      std::bind_front(&NetworkPort::Activate, &context.port), context.scoped_io,
-      *context.options.clock);
-}
-
 inline DirectoryOptions DirectoryOptionsFrom(const NodeContext& context,
                                              std::shared_ptr<internal::LocalActivations> local) {
   const NodeOptions& options = context.options;

@@ -34,7 +34,30 @@ void HomeMember::OnView() {
 
 bool HomeMember::Serves(uint64_t term) const {
   const auto found = leases_.find(term);
-  return found != leases_.end() && context_.clock.Now() < found->second;
+  return found != leases_.end() && context_.clock.Now() < found->second.until;
+}
+
+std::optional<uint64_t> HomeMember::TermOf(std::string_view home) const {
+  const absl::ReaderMutexLock lock(&leases_mutex_);
+  for (const auto& [term, lease] : leases_) {
+    if (lease.home == home && context_.clock.Now() < lease.until) return term;
+  }
+  return std::nullopt;
+}
+
+// The runtime learns of the lease before a worker can start a grain under it.
+void HomeMember::Extend(const HomeInfo& home, Time until) {
+  if (const auto known = leases_.find(home.term); known != leases_.end()) {
+    until = std::max(until, known->second.until);
+  }
+  context_.port.SetServingUntil(home.term, until);
+  const absl::MutexLock lock(&leases_mutex_);
+  leases_[home.term] = {home.name, until};
+}
+
+void HomeMember::DropLease(uint64_t term) {
+  const absl::MutexLock lock(&leases_mutex_);
+  leases_.erase(term);
 }
 
 void HomeMember::EndLeases() {
@@ -101,9 +124,7 @@ void HomeMember::OnReply(Time asked, const v1::HomeLeaseReply& reply) {
   for (const HomeInfo& home : context_.ServableHomes()) {
     if (std::ranges::count(reply.terms(), home.term) == 0) continue;
     QUERN_DCHECK(!ending_.contains(home.term) && !released_.contains(home.term));
-    Time& lease = leases_.try_emplace(home.term, until).first->second;
-    lease = std::max(lease, until);
-    context_.port.SetServingUntil(home.term, lease);
+    Extend(home, until);
   }
 }
 
@@ -141,7 +162,7 @@ void HomeMember::OnTenure(const HomeInfo* before, const HomeInfo& now) {
   }
   if (now.holder != own) return;
   if (!now.moving) return AskSoon();
-  leases_.erase(now.term);  // the grains keep the rest of it, to end in order
+  DropLease(now.term);  // the grains keep the rest of it, to end in order
   if (!ending_.insert(now.term).second) return;
   sparing_.insert(now.term);
   EndGrains(now);
@@ -154,7 +175,7 @@ void HomeMember::OnTenure(const HomeInfo* before, const HomeInfo& now) {
 
 void HomeMember::Fence(uint64_t term) {
   QUERN_DCHECK(context_.executor->IsCallerSerialized());
-  leases_.erase(term);
+  DropLease(term);
   sparing_.erase(term);
   context_.port.SetServingUntil(term, Time::min());
 }

@@ -7,8 +7,13 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
+#include <string>
+#include <string_view>
 #include <vector>
+
+#include <absl/synchronization/mutex.h>
 
 #include "home/home_context.h"
 
@@ -24,6 +29,9 @@ class HomeMember {
   // Returns true if this node may start grains of the term now.
   bool Serves(uint64_t term) const;
 
+  // Returns the term under which this node may start the grains of a home now. Thread-safe.
+  std::optional<uint64_t> TermOf(std::string_view home) const;
+
   // Returns true if the datacenter should have a lease by now, but this node knows of none.
   bool lease_ended() const { return context_.clock.Now() >= context_.leased_until; }
 
@@ -35,6 +43,13 @@ class HomeMember {
   void EndLeases();
 
  private:
+  struct Lease {
+    std::string home;
+    Time until;
+  };
+
+  void Extend(const HomeInfo& home, Time until);
+  void DropLease(uint64_t term);
   void Tick();
   void WatchWhileAlone();
   void AskSoon();
@@ -48,7 +63,8 @@ class HomeMember {
 
   HomeContext& context_;
   std::vector<remoting::PeerAddress> keepers_;
-  std::map<uint64_t, Time> leases_;          // by term; of homes that are held here and not moving
+  mutable absl::Mutex leases_mutex_;         // held for writing `leases_`, and by TermOf()
+  std::map<uint64_t, Lease> leases_;         // by term; of homes that are held here and not moving
   std::set<uint64_t> ending_;                // terms whose grains have not all ended
   std::set<uint64_t> released_;              // terms of moving homes
   std::set<uint64_t> sparing_;               // of those: the shards of their schedules still serve

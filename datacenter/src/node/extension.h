@@ -1,10 +1,11 @@
 // Connects a cluster::Node to the datacenter layer. The cluster's node has to start first, so this
 // object exists before the parts that it leads to. Until they do, it places and locates no grain.
-// Executor only.
+// Executor only, except KnownTerm().
 
 #ifndef QUERN_DATACENTER_SRC_NODE_EXTENSION_H_
 #define QUERN_DATACENTER_SRC_NODE_EXTENSION_H_
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
@@ -43,11 +44,15 @@ class Extension final : public cluster::NodeExtension {
     homes_ = &homes;
     finder_ = &finder;
     locator_ = &locator;
+    is_open_ = true;
     for (const auto& request : std::exchange(waiting_, {})) request();
   }
 
   // Ends the work, before the parts are destroyed.
-  void Close() { closed_ = true; }
+  void Close() {
+    closed_ = true;
+    is_open_ = false;
+  }
 
   // NodeExtension
   void Attach(cluster::NodeInterior& node) override { node_ = &node; }
@@ -73,6 +78,9 @@ class Extension final : public cluster::NodeExtension {
     if (closed_) return;  // the directory is destroyed next, and answers its callers
     if (locator_ != nullptr) return locator_->FindTerm(id, std::move(done));
     waiting_.emplace_back([=, this] { NeedsTerm(id) ? FindTerm(id, done) : done(uint64_t{0}); });
+  }
+  std::optional<uint64_t> KnownTerm(const GrainId& id) override {
+    return is_open_ ? finder_->KnownTerm(id) : std::nullopt;
   }
   bool IsSuperseded(uint64_t term) override {
     return !closed_ && homes_ != nullptr && homes_->IsSuperseded(term);
@@ -152,6 +160,7 @@ class Extension final : public cluster::NodeExtension {
   const GlobalPlaneHealth* health_ = nullptr;
   std::vector<std::function<void()>> waiting_;
   bool closed_ = false;
+  std::atomic<bool> is_open_ = false;  // publishes `finder_`
 };
 
 }  // namespace quern::datacenter

@@ -52,6 +52,16 @@ bool HomeFinder::IsGlobal(const GrainId& id) const {
   return way == Way::kByHome || way == Way::kByClaim;
 }
 
+std::optional<uint64_t> HomeFinder::KnownTerm(const GrainId& id) const {
+  const StatusOr<std::string> named = HomeByRule(rule_, id);
+  if (!named.ok()) return std::nullopt;
+  const Way way = scopes_.WayOf(id.kind, !named->empty());
+  if (way == Way::kByHome) return homes_.member().TermOf(*named);
+  if (way == Way::kCallers || (way == Way::kFixed && *named == homes_.context().datacenter))
+    return 0;
+  return std::nullopt;
+}
+
 std::string HomeFinder::ProposalFor(const GrainId& id) const {
   return scopes_.HostedHere(id.kind) ? homes_.context().datacenter
                                      : NearestHost(registry_, id.kind);

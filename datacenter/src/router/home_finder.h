@@ -48,6 +48,9 @@ class HomeFinder {
   // Returns true if the grain's home can fail over. Thread-safe.
   bool IsGlobal(const GrainId& id) const;
 
+  // Implements NodeExtension::KnownTerm(). A claim is never known without asking. Thread-safe.
+  std::optional<uint64_t> KnownTerm(const GrainId& id) const;
+
   Way WayOf(const GrainId& id) const {
     return scopes_.WayOf(id.kind, !HomeByRule(rule_, id).value_or("").empty());
   }

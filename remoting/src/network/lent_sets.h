@@ -5,6 +5,7 @@
 #ifndef QUERN_REMOTING_SRC_NETWORK_LENT_SETS_H_
 #define QUERN_REMOTING_SRC_NETWORK_LENT_SETS_H_
 
+#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -43,7 +44,7 @@ class LentSets {
   bool AddSet(LaneThread& thread, LaneHandler* handler, const LaneSet::FlushOnExecutor& flush);
 
   NetworkContext& home_;
-  size_t posts_ = 0;
+  std::atomic<size_t> posts_ = 0;
   std::vector<std::unique_ptr<NetworkContext>> contexts_;
   std::vector<std::unique_ptr<LaneSet>> sets_;
   std::vector<std::unique_ptr<LaneThread>> threads_;  // last, so that they stop first

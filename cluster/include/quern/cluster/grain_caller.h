@@ -67,9 +67,9 @@ class Locator {
   // Returns true if a host for which LevelOf() has no answer may lack this level. Executor only.
   virtual bool MayFindHostsBelow(uint32_t /*level*/) { return false; }
 
-  // Activates a grain in this process if that needs neither the executor nor another node. Otherwise returns
-  // false, and Locate() is called. `done` is as there, but may get a local activation on any thread.
-  // Thread-safe.
+  // Finds or places a grain on this thread, if that needs no executor. Otherwise returns false, and Locate() is
+  // called. `done` is as there, but may get a location on any thread, even within the call. So it may get
+  // CANCELLED, after which Locate() is called, too. Thread-safe.
   virtual bool TryActivateHere(const GrainId& /*id*/, Time /*deadline*/,
                                std::function<void(StatusOr<Location>)>&& /*done*/) {
     return false;

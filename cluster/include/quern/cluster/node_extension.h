@@ -89,6 +89,10 @@ class NodeExtension : public Locator {
   virtual bool NeedsTerm(const GrainId& id) = 0;
   virtual void FindTerm(const GrainId& id, std::function<void(StatusOr<uint64_t>)> done) = 0;
 
+  // Returns the term for an activation in this datacenter (0: it needs none), if this node knows it without
+  // asking. Any thread.
+  virtual std::optional<uint64_t> KnownTerm(const GrainId& /*id*/) { return std::nullopt; }
+
   // Returns true if the home of this term is known to have moved on.
   virtual bool IsSuperseded(uint64_t /*term*/) { return false; }
 

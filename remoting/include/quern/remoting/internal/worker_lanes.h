@@ -53,7 +53,7 @@ void AskDirectly(Network& network, const PeerAddress& peer, UserMessage& message
                  Network::OnReply done);
 
 // Has `work` run on one of the Network's threads, because it calls a codec. Returns false, and leaves
-// it to the caller, if there is none or the Network has stopped. Stop() waits for it. Executor only.
+// it to the caller, if there is none or the Network has stopped. Stop() waits for it. Thread-safe.
 bool RunBesideExecutor(Network& network, std::function<void()> work);
 
 // Returns the user lane, from 0, on which messages for `grain` travel to a node.

@@ -1,0 +1,66 @@
+// A WorkerPlacer places a grain without any executor. The caller gets an epoch from the owner of the partition,
+// carries it to the host, and reports the start to the owner. Each of them takes its step in its LocalActivations,
+// on the thread that reads the request.
+// After a refusal, an error or a timeout, the caller uses GrainDirectory::Locate().
+//
+//   if (!placer.TryPlace(id, deadline, done)) PostToExecutor(..directory.Locate(id, ..));
+//
+// Thread-safe.
+
+#ifndef QUERN_CLUSTER_SRC_DIRECTORY_WORKER_PLACER_H_
+#define QUERN_CLUSTER_SRC_DIRECTORY_WORKER_PLACER_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "directory/local_activations.h"
+
+namespace quern::cluster::internal {
+
+// Shared, because the runtime may report a start while the node is destroyed.
+class WorkerPlacer : public std::enable_shared_from_this<WorkerPlacer> {
+ public:
+  struct Parts {
+    std::shared_ptr<LocalActivations> local;
+    Clock& clock;
+    // Acts as NodeExtension::KnownTerm().
+    std::function<std::optional<uint64_t>(const GrainId&)> term;
+    // Has another member call OnStep(). The result is empty after an error, and never comes within the call.
+    std::function<void(const remoting::PeerAddress&, const GrainId&, const PlacementStep&,
+                       Time deadline, StepDone)>
+        ask;
+  };
+
+  explicit WorkerPlacer(Parts parts) : parts_(std::move(parts)) {}
+
+  // Acts as Locator::TryActivateHere().
+  bool TryPlace(const GrainId& id, Time deadline, GrainDirectory::LocateDone done);
+
+  // Takes a step for another member. All are refused before Open().
+  void OnStep(const GrainId& id, const PlacementStep& step, StepDone done);
+  void Open() { is_open_ = true; }
+
+  // Ends the use of Parts::ask. Callers that wait may get no answer.
+  void Close();
+
+  const std::shared_ptr<LocalActivations>& local() const { return parts_.local; }
+
+ private:
+  struct Search;
+
+  void TakeStep(const std::shared_ptr<Search>& search, const Member* at, const Epoch& epoch);
+  void Ask(const Search& search, const Member* at, const Epoch& epoch, StepDone done);
+
+  const Parts parts_;
+  absl::Mutex closing_;
+  bool is_closed_ ABSL_GUARDED_BY(closing_) = false;
+  std::atomic<bool> is_open_{false};
+};
+
+}  // namespace quern::cluster::internal
+
+#endif  // QUERN_CLUSTER_SRC_DIRECTORY_WORKER_PLACER_H_

@@ -1,0 +1,91 @@
+// A LineDriver owns the WaitingLines of a GrainCaller. It has their grains located, flushes their old routes, and
+// sends or fails their calls. Thread-safe, except as GrainCaller says.
+
+#ifndef QUERN_CLUSTER_SRC_NODE_LINE_DRIVER_H_
+#define QUERN_CLUSTER_SRC_NODE_LINE_DRIVER_H_
+
+#include <functional>
+#include <memory>
+
+#include <absl/functional/function_ref.h>
+
+#include "node/call_sender.h"
+#include "node/caller_shards.h"
+#include "node/line_encoder.h"
+#include "node/line_flushes.h"
+#include "node/parked_lines.h"
+
+namespace quern::cluster {
+
+// Replies and timers hold weak pointers, because they may arrive after its end.
+class LineDriver : public std::enable_shared_from_this<LineDriver> {
+ public:
+  using Shard = CallerShards::Shard;
+  using Flushed = GrainCaller::Flushed;
+
+  LineDriver(const GrainCaller::Options& options, Locator& locator, remoting::Network& network,
+             NetworkPort* local, Executor& executor, Clock& clock);
+
+  CallSender& sender() { return *sender_; }
+  CallerShards& shards() { return shards_; }
+
+  // These four act as those of GrainCaller.
+  void Flush(const GrainId& id, const Epoch& addressed, Flushed done);
+  void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done);
+  void OnGrainsGone(const remoting::ProcessId& process);
+  void Stop();
+
+  // Queues a call. The first call in the line has the grain located. It also revokes direct delivery
+  // to the grain, so that later messages cannot overtake the line.
+  // If `first` is set to that call, the caller must call ActivateOrLocate() without the lock.
+  void Wait(Shard& shard, GrainCallPtr call, GrainCallPtr* first = nullptr)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex);
+  void ActivateOrLocate(const GrainId& id, Time until);
+
+ private:
+  void Later(Duration pause, std::function<void(LineDriver&)> work);
+  void GetInLine(const GrainCallPtr& call);
+  void SendLater(const GrainId& id);
+  void LocateAfter(Duration pause, const GrainId& id, WaitingLine& line);
+  void ResolveAfter(Duration pause, const GrainId& id);
+  std::function<void(StatusOr<Location>)> OnLocated(const GrainId& id, Time until, bool is_attempt);
+  void EncodeAndSend(const GrainId& id, const Location& location);
+  void Resolve(const GrainId& id);
+  void OnInspected(const GrainId& id, const StatusOr<Location>& found);
+  void WithLine(const GrainId& id, absl::FunctionRef<void(WaitingLine&)> change,
+                bool on_executor = true);
+  void SendLine(const GrainId& id, WaitingLine& line);
+  void OnNotLocated(const GrainId& id, const Status& why, Time until);
+
+  const GrainCaller::Options options_;
+  Locator& locator_;
+  remoting::Network& network_;
+  NetworkPort* const local_;
+  Executor& executor_;
+  Clock& clock_;
+  // This object is their only lasting owner, so their callbacks cannot outlive it.
+  const std::shared_ptr<CallSender> sender_;
+  const std::shared_ptr<RouteFlusher> flusher_;
+  LineEncoder encoder_{network_};
+  LocationCache& locations_ = sender_->locations();
+  const LineFlushes flushes_{
+      {locator_, locations_, *flusher_,
+       [this](const auto& work) { Later(Duration::zero(), [work](LineDriver&) { work(); }); },
+       [this](const GrainId& id, const Epoch& route, const Location& reached) {
+         WithLine(id, [&](WaitingLine& line) {
+           line.OnFlushed(route, reached);
+           if (line.is_paused()) LocateAfter(Duration::zero(), id, line);
+         });
+       }}};
+  CallerShards shards_{
+      [this](const auto& work) { Later(options_.tell_patience, [work](LineDriver&) { work(); }); }};
+  ParkedLines parked_{
+      {shards_, clock_, options_.tell_patience,
+       [this](Duration pause, const auto& work) { Later(pause, [work](LineDriver&) { work(); }); },
+       [this](const GrainId& id) { Resolve(id); },
+       [this](const GrainId& id, const Status& why) { OnNotLocated(id, why, kNever); }}};
+};
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_NODE_LINE_DRIVER_H_
