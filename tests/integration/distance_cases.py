@@ -68,7 +68,7 @@ def await_true(promise: str, condition: collections.abc.Callable[[], object]) ->
         time.sleep(0.1)
 
 
-@case(quick=False)
+@case(quick=False, alone=True)  # beside other cases, the near proxy may wait longer for a core than the far ones delay
 def nearest_server_and_leader(stage: Stage) -> None:
     """A node starts twenty times, loses its nearest server, and finds the leader on the witness."""
     servers = Servers(stage, witness=True)
