@@ -47,6 +47,7 @@ quern_cc_library(
     include/quern/runtime/internal/schema.h
     include/quern/runtime/internal/state_row.h
     include/quern/runtime/internal/unknown_fields.h
+    include/quern/runtime/internal/short_text.h
     include/quern/runtime/internal/utf8.h
     include/quern/runtime/internal/schema_compounds.h
     include/quern/runtime/internal/schema_of.h

@@ -1,5 +1,6 @@
 // Feeds bytes to a decoder and to either end of a connection, in pieces that the input determines.
-// It detects crashes, hangs, and memory use beyond the received data.
+// It detects crashes, hangs, and memory use beyond the received data. Tells that arrive in groups must
+// be those that arrive one by one.
 
 #include "connection_fuzz.h"
 
@@ -20,16 +21,33 @@ class Ignore final : public ConnectionActions {
   void OnClosed(CloseReason, bool) override { closed = true; }
   void OnBatch(uint64_t) override {}
   CloseReason OnForward() override { return CloseReason::kNone; }
-  bool OnUser(const Arrival&, UserMessage&, const Status&) override { return Deliver(); }
+  bool OnUser(const Arrival&, UserMessage& message, const Status&) override {
+    return Deliver(message, message.body);
+  }
+  bool TakesGroups() const override { return takes_groups; }
+  bool OnTells(const Arrival&, UserMessage& message, std::span<GroupedTell> tells) override {
+    for (const GroupedTell& tell : tells) Deliver(message, tell.body);
+    return true;
+  }
   bool OnCancel(uint64_t) override { return Deliver(); }
   bool OnReply(const Arrival&, UserReply&) override { return Deliver(); }
   bool OnSystem(uint64_t, SystemBody, Time) override { return Deliver(); }
   bool OnSystemReply(uint64_t, StatusOr<SystemBody>) override { return Deliver(); }
 
   bool closed = false;
+  bool takes_groups = false;
   size_t delivered = 0;
+  size_t digest = 0;
 
  private:
+  bool Deliver(const UserMessage& message, std::string_view body) {
+    for (const auto part :
+         {std::string_view(message.actor_path), std::string_view(message.grain.key), body}) {
+      digest = 31 * digest + std::hash<std::string_view>()(part);
+    }
+    return Deliver();
+  }
+
   bool Deliver() {
     // A closed connection must not deliver anything.
     if (closed) std::abort();
@@ -46,11 +64,8 @@ LocalNode FuzzNode() {
   return local;
 }
 
-}  // namespace
-
-size_t FeedToConnection(std::string_view bytes, bool dialler, uint16_t lane, size_t piece) {
+void FeedTo(Ignore& actions, std::string_view bytes, bool dialler, uint16_t lane, size_t piece) {
   const LocalNode local = FuzzNode();
-  Ignore actions;
   Time now{std::chrono::seconds(1)};
   Connection connection({.local = &local, .dialler = dialler, .hello = {.lane = lane}}, actions,
                         now);
@@ -61,7 +76,17 @@ size_t FeedToConnection(std::string_view bytes, bool dialler, uint16_t lane, siz
   }
   connection.Tick(now);
   connection.Flush();
-  return actions.delivered;
+}
+
+}  // namespace
+
+size_t FeedToConnection(std::string_view bytes, bool dialler, uint16_t lane, size_t piece) {
+  Ignore single;
+  Ignore grouped;
+  grouped.takes_groups = true;
+  for (Ignore* actions : {&single, &grouped}) FeedTo(*actions, bytes, dialler, lane, piece);
+  if (single.delivered != grouped.delivered || single.digest != grouped.digest) std::abort();
+  return single.delivered;
 }
 
 void FuzzConnection(std::string_view input) {

@@ -22,7 +22,9 @@ quern_cc_test(
     grain_wire_test.cc
     handshake_test.cc
     headers_on_the_wire_test.cc
+    id_table_test.cc
     lane_watch_test.cc
+    message_queue_test.cc
     network_fence_test.cc
     network_session_test.cc
     network_test.cc
@@ -33,6 +35,7 @@ quern_cc_test(
     protocol_page_test.cc
     request_table_test.cc
     send_pacer_test.cc
+    short_text_test.cc
     spin_policy_test.cc
     tell_run_test.cc
     wire_test.cc

@@ -71,6 +71,15 @@ void SayHeaders(Connection& connection, Time now) {
   connection.encoder().AddCancel(7);
 }
 
+// Tells that differ only in their bodies.
+void SayRun(Connection& connection, Time now) {
+  for (size_t i = 0; i < 6; ++i) {
+    UserMessage message{
+        .grain = GrainId("box", "key"), .type_name = "test.One", .body = std::string(i * 30, 'b')};
+    ASSERT_TRUE(AddUser(connection.encoder(), 0, message, now).ok());
+  }
+}
+
 void SaySystem(Connection& connection, Time now) {
   SystemBody note{.type = "test.Note", .bytes = "n"};
   StatusOr<SystemBody> reply = SystemBody{.type = "test.Reply", .bytes = "r"};
@@ -92,6 +101,7 @@ std::map<std::string, std::string> MakeSeeds() {
       {"user_whole", std::string(1, '\0') + user},
       {"user_pieces", std::string(1, static_cast<char>(3 << 2)) + user},
       {"user_headers", std::string(1, '\0') + headers},
+      {"user_run", std::string(1, '\0') + Conversation(kUserLane, SayRun)},
       {"system_whole", std::string(1, '\x02') + system},
       {"close", std::string(1, '\0') + closing},
       {"acceptors_hello", std::string(1, '\x01') + b.actions.sent},

@@ -1,9 +1,11 @@
 #include "quern/cluster/actor_address.h"
 
 #include <array>
+#include <optional>
 #include <utility>
 
 #include "node/actor_wire.h"
+#include "node/asker_marks.h"
 #include "node/outgoing_message.h"
 #include "quern/remoting/internal/worker_lanes.h"
 
@@ -33,31 +35,12 @@ bool FromHex(std::string_view digits, remoting::ProcessId* process) {
   return all < 16;
 }
 
-// Half of the process id is enough to tell processes apart, and leaves room for the path.
-class AskerMark {
- public:
-  explicit AskerMark(const remoting::ProcessId& process) {
-    for (size_t i = 0; i < process.size() / 2; ++i) {
-      text_[1 + 2 * i] = kHex[process[i] >> 4];
-      text_[2 + 2 * i] = kHex[process[i] & 15];
-    }
-  }
-  std::string_view text() const { return {text_.data(), text_.size()}; }
-  // Compares only the first digit.
-  static bool MayBegin(std::string_view asker, const remoting::ProcessId& process) {
-    return asker.size() > 1 && asker[1] == kHex[process[0] >> 4];
-  }
-
- private:
-  std::array<char, 1 + kHexDigits / 2> text_{'#'};
-};
-
 // Returns true if the text begins as LocalActor::ToString() does: "/" or ".17/".
 bool IsLocalPath(std::string_view text) {
   if (!text.starts_with('.')) return text.starts_with('/');
   size_t end = 1;
   while (end < text.size() && text[end] >= '0' && text[end] <= '9') ++end;
-  return text.substr(end).starts_with('/');
+  return end < text.size() && text[end] == '/';
 }
 
 }  // namespace
@@ -111,29 +94,21 @@ Status WhyNotSent(const std::string& what, size_t bytes, TellResult sent,
 
 std::vector<std::string> AskersForOthers(std::vector<std::string> askers,
                                          const remoting::ProcessId& self) {
-  for (std::string& asker : askers) {
-    // An asker that is marked, as "(reentrant) /room", is part of no cycle.
-    if (asker.starts_with('/')) asker.insert(0, AskerMark(self).text());
-  }
+  MarkAskers(askers, self);
   return askers;
 }
 
 std::vector<std::string> AskersFromOthers(std::vector<std::string> askers,
                                           const remoting::ProcessId& self) {
-  for (std::string& asker : askers) {
-    if (!AskerMark::MayBegin(asker, self)) continue;
-    const AskerMark own(self);
-    if (asker.starts_with(own.text())) asker.erase(0, own.text().size());
-  }
+  UnmarkAskers(askers, self);
   return askers;
 }
 
 TellResult SendToActor(remoting::Network& network, const ActorAddress& address,
                        RemoteMessage message) {
   OutgoingMessage out(network, message);
-  std::string& path = out.wire().actor_path;
-  if (SplitActorPath(address.path).kind.empty()) path.append(message.kind()).push_back('@');
-  path.append(address.path);
+  const bool has_kind = !IsLocalPath(address.path) && !SplitActorPath(address.path).kind.empty();
+  out.SetActor(has_kind ? std::nullopt : std::optional(message.kind()), address.path);
   if (!message.expects_reply()) return out.Tell(address.peer, message);
   if (!out.encoded().ok()) {
     std::move(message).Fail(out.encoded());

@@ -58,8 +58,7 @@ TellResult CallSender::TellThere(const GrainId& id, RemoteMessage& message,
 
 TellResult CallSender::TellThere(OutgoingMessage& out, const GrainId& id, RemoteMessage& message,
                                  const Location& location, IfFull if_full) {
-  out.wire().grain = id;
-  out.wire().target_epoch = location.epoch;
+  out.SetGrain(id, location.epoch);
   if (WouldLoseKey(out, location.peer)) {
     FailForOlderHost(id, message);
     return TellResult::kUnreachable;
@@ -78,8 +77,7 @@ void CallSender::AskThere(GrainCallPtr call, const Location& location) {
 }
 
 void CallSender::AskThere(OutgoingMessage& out, GrainCallPtr call, const Location& location) {
-  out.wire().grain = call->id;
-  out.wire().target_epoch = location.epoch;
+  out.SetGrain(call->id, location.epoch);
   // The message may have waited for its location in vain. An asker that gives up later cancels the
   // ask by its number. If it does so at this very moment, the handler runs until the deadline.
   if (call->message.given_up()) return;
@@ -111,6 +109,7 @@ void CallSender::AskTogether(remoting::PeerAddress peer, std::vector<GrainCallPt
     for (const GrainCallPtr& call : *calls) FailForOlderHost(call->id, call->message);
     return;
   }
+  last.SetGrain(calls->front()->id, Epoch());
   OutgoingBatch batch{
       .peer = std::move(peer),
       .ask = last.wire(),
@@ -123,7 +122,6 @@ void CallSender::AskTogether(remoting::PeerAddress peer, std::vector<GrainCallPt
           [weak = weak_from_this(), calls](size_t target) {
             if (const auto self = weak.lock()) self->parts_.again((*calls)[target]);
           }};
-  batch.ask.grain = calls->front()->id;
   for (const GrainCallPtr& call : *calls) batch.targets.push_back({call->id.key, call->asked});
   SendBatch(parts_.network, std::move(batch));
 }

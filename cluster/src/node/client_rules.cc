@@ -51,8 +51,8 @@ Status ClientRules::CheckUser(const remoting::NodeIdentity& from,
   return Check(from, OperationOf(message.type_name, is_ask), ActorKindOf(kind));
 }
 
-bool ClientRules::Admit(const remoting::NodeIdentity& from, remoting::UserMessage& message,
-                        remoting::Replier& replier, Logger& logger) const {
+bool ClientRules::AdmitClient(const remoting::NodeIdentity& from, remoting::UserMessage& message,
+                              remoting::Replier& replier, Logger& logger) const {
   if (Status allowed = CheckUser(from, message, static_cast<bool>(replier)); !allowed.ok()) {
     LogRefusal(logger, from, allowed);
     remoting::UserReply refusal{.status = allowed};

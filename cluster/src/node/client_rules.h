@@ -38,12 +38,18 @@ class ClientRules {
   // Returns true if a message may be delivered, and takes out what a client cannot claim. Otherwise
   // logs the refusal, and answers with it.
   bool Admit(const remoting::NodeIdentity& from, remoting::UserMessage& message,
-             remoting::Replier& replier, Logger& logger) const;
+             remoting::Replier& replier, Logger& logger) const {
+    const bool is_node = from.role == remoting::NodeRole::kNode && from.client_role.empty();
+    return is_node || AdmitClient(from, message, replier, logger);
+  }
 
   // Refuses a client that names the process id of a member. `view` may be null.
   static Status CheckId(const remoting::NodeIdentity& peer, const View* view);
 
  private:
+  bool AdmitClient(const remoting::NodeIdentity& from, remoting::UserMessage& message,
+                   remoting::Replier& replier, Logger& logger) const;
+
   const bool enforced_;
   const std::vector<remoting::ClientRule> rules_;
 };

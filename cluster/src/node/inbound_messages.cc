@@ -6,6 +6,7 @@
 
 #include "batch/batch_protocol.h"
 #include "batch/batch_receiver.h"
+#include "node/asker_marks.h"
 #include "node/call_sender.h"
 #include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
@@ -36,10 +37,10 @@ Status NotHere(const GrainId& id, const Epoch& last) {
 
 // A caller repeats messages that were not run. A handler may fail with the same reason, so replies that
 // come from a grain are signed with its identity.
-void Sign(EncodedReply& answer, const GrainId& asked) {
+[[gnu::noinline]] void SignError(EncodedReply& answer, const GrainId& asked) {
   if (answer.status.GetPayload(kNotRun).has_value()) {
     answer.sender = {};
-  } else if (!answer.status.ok() && answer.sender.grain.kind.empty()) {
+  } else if (answer.sender.grain.kind.empty()) {
     answer.sender.grain = asked;  // answered by another thread, or forwarded from here
   }
 }
@@ -58,22 +59,40 @@ ArrivedMessage Arrived(const remoting::UserMessage& wire, std::string_view kind)
 
 // The way back for the answer to one ask.
 struct WayBack {
-  void Send(EncodedReply& answer) {
-    Sign(answer, asked);
-    remoting::UserReply reply{.status = answer.status,
-                              .body = std::move(answer.body),
-                              .sender = std::move(answer.sender)};
-    std::move(replier).Send(reply);
-    answer.body = std::move(reply.body);  // the memory serves the next answer
-    answer.sender = std::move(reply.sender);
+  WayBack(remoting::Replier&& replier_in, const GrainId& grain) : replier(std::move(replier_in)) {
+    if (!grain.kind.empty()) asked = grain;
   }
+  static void* operator new(size_t bytes) { return quern::internal::AllocateSmall(bytes); }
+  static void operator delete(void* memory) { quern::internal::FreeSmall(memory, sizeof(WayBack)); }
+
+  [[gnu::flatten]] void Send(EncodedReply& answer) {
+    using quern::internal::Overwrite;
+    if (!answer.status.ok()) SignError(answer, asked);
+    const quern::internal::Scratch<remoting::UserReply> reply;
+    reply->status = answer.status;
+    Overwrite(answer.sender.grain.kind, &reply->sender.grain.kind);
+    Overwrite(answer.sender.grain.key, &reply->sender.grain.key);
+    reply->sender.epoch = answer.sender.epoch;
+    reply->sender.actor_id = answer.sender.actor_id;
+    if (answer.body.size() > kCopiedReplyBytes) return SendLent(*reply, answer.body);
+    Overwrite(answer.body, &reply->body);
+    std::move(replier).Send(*reply);
+  }
+
+  [[gnu::noinline]] void SendLent(remoting::UserReply& reply, std::string& body) {
+    reply.body.swap(body);
+    std::move(replier).Send(reply);
+    reply.body.swap(body);  // the memory serves the next answer
+  }
+
+  static constexpr size_t kCopiedReplyBytes = 64;
 
   remoting::Replier replier;
   GrainId asked;
 };
 
 // Adds the name of this node, which the caller does not know.
-Status Named(const std::string& node, const Status& status) {
+[[gnu::noinline]] Status Named(const std::string& node, const Status& status) {
   return quern::internal::Reworded(status, node + ": " + std::string(status.message()));
 }
 
@@ -89,8 +108,7 @@ bool MayBeFromFormerHolder(const NodeOptions& own, const remoting::NodeIdentity&
 bool ReadCallChain(remoting::UserMessage& wire, const remoting::ProcessId& self) {
   const bool continues = !wire.call_chain.empty() && wire.call_chain.back() == kAskerContinues;
   if (continues) wire.call_chain.pop_back();
-  if (!wire.call_chain.empty())
-    wire.call_chain = AskersFromOthers(std::move(wire.call_chain), self);
+  UnmarkAskers(wire.call_chain, self);
   return continues;
 }
 
@@ -152,8 +170,8 @@ void InboundMessages::Receive(const remoting::NodeIdentity& from, remoting::User
 }
 
 void InboundMessages::ReceiveOnLane(size_t reader, const remoting::NodeIdentity& from,
-                                    remoting::UserMessage& wire, Credit credit,
-                                    remoting::Replier replier) {
+                                    remoting::UserMessage& wire, Credit&& credit,
+                                    remoting::Replier&& replier) {
   Reader& own = readers_[reader];
   if (replier && wire.type_name == kFlushType) {
     return PostInOrder(own, [this, to = AddressOf(wire), replier = std::move(replier)]() mutable {
@@ -243,16 +261,16 @@ void InboundMessages::PostInOrder(Reader& reader, absl::AnyInvocable<void()> wor
 }
 
 // Returns nothing if the message was refused.
-std::optional<RemoteMessage> InboundMessages::Decode(NetworkInbox& inbox,
-                                                     remoting::UserMessage& wire, Credit credit,
-                                                     remoting::Replier replier) const {
+[[gnu::flatten]] std::optional<RemoteMessage> InboundMessages::Decode(
+    NetworkInbox& inbox, remoting::UserMessage& wire, Credit&& credit,
+    remoting::Replier&& replier) const {
   const bool continues = ReadCallChain(wire, context_.process_id);
   ArrivedMessage arrived = Arrived(
       wire, wire.grain.kind.empty() ? SplitActorPath(wire.actor_path).kind : wire.grain.kind);
   arrived.credit = std::move(credit);
   WayBack* back = nullptr;
   if (replier) {
-    auto owned = quern::internal::SharedInBlock<WayBack>(WayBack{std::move(replier), wire.grain});
+    auto owned = std::make_unique<WayBack>(std::move(replier), wire.grain);
     back = owned.get();
     arrived.on_reply = [owned = std::move(owned)](EncodedReply& answer) { owned->Send(answer); };
   }
@@ -309,7 +327,7 @@ std::optional<RemoteMessage> InboundMessages::DecodeFromBatch(
   ArrivedMessage arrived = Arrived(ask, ask.grain.kind);
   arrived.on_reply = [io = context_.scoped_io, asked = ask.grain,
                       on_answer = std::move(on_answer)](EncodedReply& answer) {
-    Sign(answer, asked);
+    if (!answer.status.ok()) SignError(answer, asked);
     io->PostUnguarded([on_answer, reply = remoting::UserReply{.status = answer.status,
                                                               .body = std::move(answer.body),
                                                               .sender = answer.sender}]() mutable {

@@ -49,7 +49,7 @@ class InboundMessages {
   Status StartLanes(int workers, remoting::LaneHandler* handler);
   // Act as the methods of LaneHandler, on its threads.
   void ReceiveOnLane(size_t reader, const remoting::NodeIdentity& from, remoting::UserMessage& wire,
-                     Credit credit, remoting::Replier replier);
+                     Credit&& credit, remoting::Replier&& replier);
   void ReceiveOnLane(size_t reader, const remoting::NodeIdentity& from,
                      const remoting::UserMessage& wire, std::span<remoting::GroupedTell> tells);
   std::shared_ptr<void> OnLaneThread() const { return NetworkInbox::For(context_.port); }
@@ -78,7 +78,7 @@ class InboundMessages {
   void Post(absl::AnyInvocable<void()> work) const;
   void PostInOrder(Reader& reader, absl::AnyInvocable<void()> work) const;
   std::optional<RemoteMessage> Decode(NetworkInbox& inbox, remoting::UserMessage& wire,
-                                      Credit credit, remoting::Replier replier) const;
+                                      Credit&& credit, remoting::Replier&& replier) const;
   void Deliver(const remoting::NodeIdentity& from, const remoting::UserMessage& wire,
                RemoteMessage message);
   void DeliverOnLane(Reader& reader, const remoting::NodeIdentity& from,

@@ -4,6 +4,7 @@
 #include "quern/cluster/actor_address.h"
 #include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/internal/reused_memory.h"
+#include "quern/runtime/internal/short_text.h"
 
 namespace quern::cluster {
 namespace {
@@ -11,7 +12,11 @@ namespace {
 // The address to which a thread has sent last. Often the next message has the same.
 struct LastAddress {
   Status Set(const std::string& next) {
-    if (!text.empty() && text == next) return absl::OkStatus();
+    return !text.empty() && quern::internal::IsSameText(text, next) ? absl::OkStatus()
+                                                                    : Parse(next);
+  }
+
+  [[gnu::noinline]] Status Parse(const std::string& next) {
     Status status = parsed.Assign(next);
     text = status.ok() ? std::string_view(next) : std::string_view();
     return status;
@@ -53,7 +58,7 @@ TellResult NodeRouter::RouteActor(const std::string& text, RemoteMessage message
     return TellResult::kUnreachable;
   }
   const ActorAddress* const address = &last->parsed;
-  if (address->peer.process_id != context_.process_id) {
+  if (!quern::internal::IsSameBytes(address->peer.process_id, context_.process_id)) {
     if (const GrainId& sender = message.sender().grain;
         !sender.kind.empty() && !message.expects_reply()) {
       last->target.kind.assign(1, kActorTargetMark).append(message.kind());

@@ -3,18 +3,26 @@
 #include <string>
 #include <utility>
 
+#include "node/asker_marks.h"
 #include "quern/cluster/actor_address.h"
+#include "quern/runtime/internal/envelope.h"
 #include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/internal/wire_namesakes.h"
 
 namespace quern::cluster {
+namespace {
+
+[[gnu::noinline]] Status CodecThrew(const RemoteMessage& message, const std::string& what) {
+  return absl::InvalidArgumentError("the Codec of " + std::string(message.type_name()) +
+                                    " threw: " + what);
+}
+
+}  // namespace
 
 Status EncodeBody(const RemoteMessage& message, std::string* body) {
   const auto thrown = quern::internal::ThrownBy([&] { message.Encode(body); });
-  if (!thrown.has_value()) return absl::OkStatus();
-  return absl::InvalidArgumentError("the Codec of " + std::string(message.type_name()) +
-                                    " threw: " + *thrown);
+  return thrown.has_value() ? CodecThrew(message, *thrown) : absl::OkStatus();
 }
 
 void EncodeInAdvance(RemoteMessage& message) {
@@ -22,14 +30,10 @@ void EncodeInAdvance(RemoteMessage& message) {
   if (EncodeBody(message, &body).ok()) quern::internal::KeepEncoded(message, std::move(body));
 }
 
-OutgoingMessage::OutgoingMessage(remoting::Network& network, const RemoteMessage& message)
+[[gnu::flatten]] OutgoingMessage::OutgoingMessage(remoting::Network& network,
+                                                  const RemoteMessage& message)
     : network_(network), wire_(message.expects_reply() ? memory_->ask : memory_->tell) {
-  wire_.grain.kind.clear();
-  wire_.grain.key.clear();
-  wire_.actor_path.clear();
-  wire_.target_epoch = {};
-  if (const std::string_view type = message.type_name(); type != wire_.type_name)
-    wire_.type_name = type;
+  quern::internal::Overwrite(message.type_name(), &wire_.type_name);
   wire_.layouts = message.layouts();
   wire_.body.clear();
   encoded_ = quern::internal::CheckNamesakes(message);
@@ -40,11 +44,11 @@ OutgoingMessage::OutgoingMessage(remoting::Network& network, const RemoteMessage
   wire_.sender.epoch = sender.epoch;
   wire_.sender.actor_id = sender.actor_id;
   wire_.headers = message.headers();
-  if (!message.expects_reply()) return;
+  if (&wire_ == &memory_->tell) return;
   wire_.deadline = message.deadline();
   wire_.number = message.ask_number();
   message.CopyCallChain(&wire_.call_chain);
-  wire_.call_chain = AskersForOthers(std::move(wire_.call_chain), network.identity().process_id);
+  MarkAskers(wire_.call_chain, network.identity().process_id);
 }
 
 OutgoingMessage::~OutgoingMessage() {
@@ -64,15 +68,20 @@ TellResult OutgoingMessage::Tell(const remoting::PeerAddress& peer, RemoteMessag
   const TellResult sent = network_.TellBorrowed(peer, wire_);
   if (sent == TellResult::kFull && if_full == IfFull::kKeep) return sent;
   if (sent == TellResult::kAccepted) {
-    std::move(message).Complete({}, {});  // accepted for sending
+    quern::internal::FinishEnvelope(std::move(message).release());
     return sent;
   }
+  Fail(peer, message, sent);
+  return sent;
+}
+
+[[gnu::noinline]] void OutgoingMessage::Fail(const remoting::PeerAddress& peer,
+                                             RemoteMessage& message, TellResult sent) const {
   const std::string target = wire_.grain.kind.empty()
                                  ? std::string(SplitActorPath(wire_.actor_path).path)
                                  : wire_.grain.ToString();
   std::move(message).Fail(WhyNotSent("tell " + target + " " + wire_.type_name, wire_.body.size(),
                                      sent, peer, network_.message_bytes_max()));
-  return sent;
 }
 
 }  // namespace quern::cluster

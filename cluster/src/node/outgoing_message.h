@@ -2,14 +2,19 @@
 // the next, so the fiber must not suspend while it exists.
 //
 //   OutgoingMessage out(network, message);
-//   out.wire().grain = id;
+//   out.SetGrain(id, epoch);
 //   TellResult sent = out.Tell(peer, message);
 
 #ifndef QUERN_CLUSTER_SRC_NODE_OUTGOING_MESSAGE_H_
 #define QUERN_CLUSTER_SRC_NODE_OUTGOING_MESSAGE_H_
 
+#include <optional>
+#include <string>
+#include <string_view>
+
 #include "quern/remoting/network.h"
 #include "quern/runtime/internal/reused_memory.h"
+#include "quern/runtime/internal/short_text.h"
 #include "quern/runtime/network_port.h"
 
 namespace quern::cluster {
@@ -24,11 +29,33 @@ void EncodeInAdvance(RemoteMessage& message);
 
 class OutgoingMessage {
  public:
-  // Encodes the message. The caller sets the target.
+  // Encodes the message.
   OutgoingMessage(remoting::Network& network, const RemoteMessage& message);
   ~OutgoingMessage();
 
   remoting::UserMessage& wire() { return wire_; }
+
+  // Call one of these two before the message is sent or copied. Until then it has the target of the last one.
+  void SetGrain(const GrainId& id, const Epoch& epoch) {
+    quern::internal::Overwrite(id.kind, &wire_.grain.kind);
+    quern::internal::Overwrite(id.key, &wire_.grain.key);
+    wire_.target_epoch = epoch;
+    wire_.actor_path.clear();
+  }
+  // The path on the wire is "kind@path", or only `path`.
+  void SetActor(std::optional<std::string_view> kind, std::string_view path) {
+    wire_.grain.kind.clear();
+    wire_.grain.key.clear();
+    wire_.target_epoch = {};
+    const size_t size = (kind.has_value() ? kind->size() + 1 : 0) + path.size();
+    if (wire_.actor_path.size() != size) wire_.actor_path.resize(size);
+    char* at = wire_.actor_path.data();
+    if (kind.has_value()) {
+      at = quern::internal::CopyText(*kind, at);
+      *at++ = '@';
+    }
+    quern::internal::CopyText(path, at);
+  }
 
   // Returns INVALID_ARGUMENT if the message's Codec has thrown, or another node would take it for a
   // different message. Then an ask must not be sent, and Tell() fails the message.
@@ -48,6 +75,8 @@ class OutgoingMessage {
     remoting::UserMessage tell;
     remoting::UserMessage ask;
   };
+
+  void Fail(const remoting::PeerAddress& peer, RemoteMessage& message, TellResult sent) const;
 
   remoting::Network& network_;
   const quern::internal::Scratch<Memory> memory_;

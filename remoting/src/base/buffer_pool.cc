@@ -37,7 +37,7 @@ size_t ClassOf(size_t capacity) { return std::bit_width(capacity / BufferPool::k
   pooled.free.push_back(std::move(buffer));
 }
 
-void BufferPool::Grow(std::string* buffer, size_t more) {
+[[gnu::noinline]] void BufferPool::Grow(std::string* buffer, size_t more) {
   std::string larger = Take(std::max(buffer->size() + more, 2 * buffer->size()));
   larger.append(*buffer);
   buffer->swap(larger);

@@ -48,7 +48,8 @@ struct BatchDecoder::Batch {
   bool stopped = false;  // the sink has closed the connection
 };
 
-CloseReason BatchDecoder::Read(FrameType type, std::string_view body, Time now, BatchSink& sink) {
+[[gnu::flatten]] CloseReason BatchDecoder::Read(FrameType type, std::string_view body, Time now,
+                                                BatchSink& sink) {
   Batch batch{.type = type, .now = now, .sink = sink, .in = FieldReader(body)};
   const bool is_user = type == FrameType::kUserBatch;
   const uint32_t item_tag = is_user ? kUserMessagesTag : kRepliesTag;  // or of system messages
@@ -88,7 +89,7 @@ CloseReason BatchDecoder::BeginForward(Batch* batch) {
   return batch->sink.OnForward();
 }
 
-CloseReason BatchDecoder::ReadDeclaration(std::string_view bytes) {
+[[gnu::noinline]] CloseReason BatchDecoder::ReadDeclaration(std::string_view bytes) {
   wire::v1::TypeDeclaration declaration;
   if (!declaration.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
       !IsName(declaration.name(), limits::kTypeNameBytesMax) ||
@@ -111,19 +112,18 @@ CloseReason BatchDecoder::ReadItem(Batch* batch, std::string_view bytes) {
   return ReadSystem(batch, bytes);
 }
 
-[[gnu::noinline]] bool BatchDecoder::Parse(std::string_view bytes, Time now, Arrival* arrival,
-                                           UserMessage* message) {
+bool BatchDecoder::Parse(std::string_view bytes, Time now, Arrival* arrival, UserMessage* message) {
   if (!ReadEnvelope(bytes, now, arrival, message, &headers_) || arrival->type == 0 ||
       arrival->type > types_.size()) {
     return false;
   }
   Overwrite(types_[arrival->type - 1].name, &message->type_name);
   if (!CheckUserMessage(*message, limits::kFrameBytesMax).ok()) return false;
-  if (headers_.empty()) run_.Note(bytes, *arrival, *message);
+  if (headers_.empty() && arrival->request_id == 0) run_.Note(bytes, *arrival, *message);
   return true;
 }
 
-[[gnu::flatten]] CloseReason BatchDecoder::ReadUser(Batch* batch, std::string_view bytes) {
+CloseReason BatchDecoder::ReadUser(Batch* batch, std::string_view bytes) {
   if (const CloseReason reason = BeginForward(batch); reason != CloseReason::kNone) return reason;
   UserMessage& message = bytes.starts_with(kRequestIdTag) ? ask_ : tell_;
   Arrival arrival;
@@ -168,7 +168,7 @@ CloseReason BatchDecoder::ReadReply(Batch* batch, std::string_view bytes) {
   return CloseReason::kNone;
 }
 
-CloseReason BatchDecoder::ReadSystem(Batch* batch, std::string_view bytes) {
+[[gnu::noinline]] CloseReason BatchDecoder::ReadSystem(Batch* batch, std::string_view bytes) {
   wire::v1::SystemMessage message;
   if (!HasFewFields(bytes) ||
       !message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {

@@ -1,5 +1,6 @@
 #include "connection/batch_encoder.h"
 
+#include <bit>
 #include <utility>
 
 #include <absl/container/fixed_array.h>
@@ -55,26 +56,35 @@ bool BatchEncoder::MakeRoom(FrameType type, size_t bytes) {
                     Reason::kMessageTooLarge);
 }
 
-// `first` and `last` surround the fields of the message. `last` ends with the length of the body,
-// which comes at the end, so that a large one need not be copied.
-void BatchEncoder::Append(FrameType type, uint32_t field, std::string_view first,
-                          std::string_view last, const EncodedMessage& message) {
-  const size_t before_body = first.size() + message.fields.size() + last.size();
-  absl::FixedArray<char, 2048> memory(kFieldBytesMax + before_body);
-  FieldWriter out(memory.data());
-  out.Length(field, before_body + message.body.size());
-  out.Raw(first);
-  out.Raw(message.fields);
-  out.Raw(last);
+// `fill` writes the fields of the message, and a few numbers around them. The body comes at the end, so that a
+// large one need not be copied.
+template <typename Fill>
+void BatchEncoder::Append(FrameType type, uint32_t field, const EncodedMessage& message,
+                          Fill fill) {
+  constexpr size_t kShortBodyBytes = 64;
+  absl::FixedArray<char, 2048> memory(kFieldBytesMax + sizeof(Head) + message.fields.size() +
+                                      kShortBodyBytes);
+  char* const contents = memory.data() + kFieldBytesMax;
+  FieldWriter out(contents);
+  fill(out);
+  const size_t bytes = out.written().size() + message.body.size();
+  const size_t head_bytes = bytes < 0x80 ? 2 : 2 + (std::bit_width(bytes) - 1) / 7;
+  FieldWriter(contents - head_bytes).Length(field, bytes);
   ++NextSequence(type);
-  writer_.Append(out.written());
-  writer_.AppendLast(message.body);
+  std::string_view last = message.body;
+  if (last.size() <= kShortBodyBytes) {
+    out.Raw(last);
+    last = {contents - head_bytes, head_bytes + bytes};
+  } else {
+    writer_.Append({contents - head_bytes, head_bytes + out.written().size()});
+  }
+  writer_.AppendLast(last);
 }
 
 // Returns the id of a type, or 0 if it is new.
 uint32_t BatchEncoder::TypeOf(const EncodedMessage& message) {
   if (last_type_ != nullptr && last_type_->second.first == message.layouts &&
-      last_type_->first == message.type_name) {
+      IsSameText(last_type_->first, message.type_name)) {
     return last_type_->second.second;
   }
   for (auto [type, end] = types_.equal_range(message.type_name); type != end; ++type) {
@@ -114,30 +124,40 @@ Status BatchEncoder::AddUser(const EncodedMessage& message, Time now) {
     if (message.layouts != nullptr) MakeRoom(FrameType::kUserBatch, bytes);
   }
   if (type == 0) return TooManyTypes(message.type_name, types_.size());
-  Head memory;
-  FieldWriter head(memory.data());
-  head.Varint(User::kRequestIdFieldNumber, message.request_id);
-  const size_t first = head.written().size();
-  head.Varint(User::kTypeFieldNumber, type);
-  head.Varint(User::kDeadlineRemainingUsFieldNumber, RemainingMicros(message.deadline, now));
-  head.Fixed64(User::kFlowFieldNumber, message.flow);
-  head.Varint(User::kTransferFieldNumber, message.transfer);
-  head.Length(User::kBodyFieldNumber, message.body.size());
-  Append(FrameType::kUserBatch, UserBatch::kMessagesFieldNumber, head.written().substr(0, first),
-         head.written().substr(first), message);
+  last_type_id_ = type;
+  Append(FrameType::kUserBatch, UserBatch::kMessagesFieldNumber, message, [&](FieldWriter& out) {
+    out.Varint(User::kRequestIdFieldNumber, message.request_id);
+    out.Raw(message.fields);
+    out.Varint(User::kTypeFieldNumber, type);
+    out.Varint(User::kDeadlineRemainingUsFieldNumber, RemainingMicros(message.deadline, now));
+    out.Fixed64(User::kFlowFieldNumber, message.flow);
+    out.Varint(User::kTransferFieldNumber, message.transfer);
+    out.Length(User::kBodyFieldNumber, message.body.size());
+  });
   return absl::OkStatus();
+}
+
+bool BatchEncoder::AddRepeat(const EncodedMessage& tell) {
+  if (!MakeRoom(FrameType::kUserBatch, tell.fields.size() + tell.body.size())) return false;
+  Append(FrameType::kUserBatch, UserBatch::kMessagesFieldNumber, tell, [&](FieldWriter& out) {
+    out.Raw(tell.fields);
+    out.Varint(User::kTypeFieldNumber, last_type_id_);
+    out.Fixed64(User::kFlowFieldNumber, tell.flow);
+    out.Length(User::kBodyFieldNumber, tell.body.size());
+  });
+  return true;
 }
 
 Status BatchEncoder::AddReply(const EncodedMessage& reply) {
   const size_t bytes = reply.fields.size() + reply.body.size();
   if (!MakeRoom(FrameType::kReplyBatch, bytes)) return DoesNotFit(bytes);
-  Head memory;
-  FieldWriter head(memory.data());
-  head.Varint(Reply::kRequestIdFieldNumber, reply.request_id);
-  head.Varint(Reply::kTransferFieldNumber, reply.transfer);
-  head.Length(Reply::kBodyFieldNumber, reply.body.size());
-  Append(FrameType::kReplyBatch, wire::v1::ReplyBatch::kRepliesFieldNumber, {}, head.written(),
-         reply);
+  Append(FrameType::kReplyBatch, wire::v1::ReplyBatch::kRepliesFieldNumber, reply,
+         [&](FieldWriter& out) {
+           out.Raw(reply.fields);
+           out.Varint(Reply::kRequestIdFieldNumber, reply.request_id);
+           out.Varint(Reply::kTransferFieldNumber, reply.transfer);
+           out.Length(Reply::kBodyFieldNumber, reply.body.size());
+         });
   return absl::OkStatus();
 }
 
@@ -152,8 +172,8 @@ void BatchEncoder::AddCancel(uint64_t request_id) {
 Status BatchEncoder::Add(const wire::v1::SystemMessage& message) {
   const std::string bytes = message.SerializeAsString();
   if (!MakeRoom(FrameType::kSystemBatch, bytes.size())) return DoesNotFit(bytes.size());
-  Append(FrameType::kSystemBatch, wire::v1::SystemBatch::kMessagesFieldNumber, {}, {},
-         {.body = bytes});
+  Append(FrameType::kSystemBatch, wire::v1::SystemBatch::kMessagesFieldNumber, {.body = bytes},
+         [](FieldWriter&) {});
   return absl::OkStatus();
 }
 

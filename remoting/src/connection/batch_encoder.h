@@ -44,6 +44,10 @@ class BatchEncoder {
   Status AddSystem(uint64_t request_id, SystemBody* body, Time deadline, Time now);
   Status AddSystemReply(uint64_t request_id, StatusOr<SystemBody>* reply);
 
+  // Acts as AddUser() for a tell without a deadline that has the type of the last message. Returns false if it is
+  // too large.
+  bool AddRepeat(const EncodedMessage& tell);
+
   // Says that the reply to a request, which was added before, is no longer wanted.
   void AddCancel(uint64_t request_id);
 
@@ -58,8 +62,8 @@ class BatchEncoder {
   Status Add(const wire::v1::SystemMessage& message);
   bool MakeRoom(FrameType type, size_t bytes);
   Status DoesNotFit(size_t bytes) const;
-  void Append(FrameType type, uint32_t field, std::string_view first, std::string_view last,
-              const EncodedMessage& message);
+  template <typename Fill>
+  void Append(FrameType type, uint32_t field, const EncodedMessage& message, Fill fill);
   uint32_t TypeOf(const EncodedMessage& message);
   uint32_t Declare(const EncodedMessage& message);
   uint64_t& NextSequence(FrameType type);
@@ -71,6 +75,7 @@ class BatchEncoder {
   std::array<uint64_t, 3> sequences_{};
   Types types_;
   const Types::value_type* last_type_ = nullptr;
+  uint32_t last_type_id_ = 0;
   size_t layout_bytes_ = 0;
 };
 

@@ -183,7 +183,7 @@ void Connection::Flush() {
   if (state_ == State::kOpen) writer_.Flush();
 }
 
-void Connection::Close(CloseReason reason, std::string_view detail) {
+[[gnu::noinline]] void Connection::Close(CloseReason reason, std::string_view detail) {
   if (state_ == State::kClosed) return;
   // A peer that has not sent a valid Hello gets no answer.
   if (hello_received_) {

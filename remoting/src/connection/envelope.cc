@@ -77,47 +77,58 @@ void Put(FieldWriter& out, const Header& header) {
   });
 }
 
-void Clear(GrainId* id) {
-  id->kind.clear();
-  id->key.clear();
-}
+// The texts of an envelope are collected first. Its strings then mostly keep their sizes.
+struct GrainText {
+  void CopyTo(GrainId* id) const {
+    if (kind.empty() && id->kind.empty() && id->key.empty()) return;
+    Overwrite(kind, &id->kind);
+    Overwrite(key, &id->key);
+  }
 
-void Clear(SenderStamp* sender) {
-  Clear(&sender->grain);
-  sender->epoch = {};
-  sender->actor_id = 0;
-}
+  std::string_view kind;
+  std::string_view key;
+};
 
 // An empty kind means "not a grain" in this process, so a peer must not send one.
-bool Read(std::string_view bytes, GrainId* out) {
+[[gnu::noinline, gnu::flatten]] bool Read(std::string_view bytes, GrainText* out) {
+  constexpr uint8_t kKind = BytesTag(GrainIdentity::kKindFieldNumber);
+  constexpr uint8_t kKey = BytesTag(GrainIdentity::kKeyFieldNumber);
   FieldReader in(bytes);
-  while (in.Next()) {
-    if (in.tag() == BytesTag(GrainIdentity::kKindFieldNumber)) out->kind = in.bytes();
-    if (in.tag() == BytesTag(GrainIdentity::kKeyFieldNumber)) out->key = in.bytes();
-  }
-  return in.ok() && !out->kind.empty();
+  const auto read = [&](uint64_t tag) {
+    if (tag == kKind) out->kind = in.bytes();
+    if (tag == kKey) out->key = in.bytes();
+    return true;
+  };
+  return in.ReadAll<kKind, kKey>(read) && !out->kind.empty();
 }
 
-bool Read(std::string_view bytes, Epoch* out) {
+[[gnu::noinline, gnu::flatten]] bool Read(std::string_view bytes, Epoch* out) {
+  constexpr uint8_t kTerm = VarintTag(WireEpoch::kHomeTermFieldNumber);
+  constexpr uint8_t kIncarnation = VarintTag(WireEpoch::kIncarnationFieldNumber);
+  constexpr uint8_t kView = VarintTag(WireEpoch::kViewVersionFieldNumber);
+  constexpr uint8_t kCounter = VarintTag(WireEpoch::kCounterFieldNumber);
   FieldReader in(bytes);
-  while (in.Next()) {
-    if (in.tag() == VarintTag(WireEpoch::kHomeTermFieldNumber)) out->home_term = in.number();
-    if (in.tag() == VarintTag(WireEpoch::kIncarnationFieldNumber)) out->incarnation = in.number();
-    if (in.tag() == VarintTag(WireEpoch::kViewVersionFieldNumber)) out->view_version = in.number();
-    if (in.tag() == VarintTag(WireEpoch::kCounterFieldNumber)) out->counter = in.number();
-  }
-  return in.ok();
+  return in.ReadAll<kTerm, kIncarnation, kView, kCounter>([&](uint64_t tag) {
+    if (tag == kTerm) out->home_term = in.number();
+    if (tag == kIncarnation) out->incarnation = in.number();
+    if (tag == kView) out->view_version = in.number();
+    if (tag == kCounter) out->counter = in.number();
+    return true;
+  });
 }
 
-bool Read(std::string_view bytes, SenderStamp* out) {
+[[gnu::noinline, gnu::flatten]] bool Read(std::string_view bytes, GrainText* grain,
+                                          SenderStamp* out) {
+  constexpr uint8_t kGrain = BytesTag(Stamp::kGrainFieldNumber);
+  constexpr uint8_t kEpoch = BytesTag(Stamp::kEpochFieldNumber);
+  constexpr uint8_t kActor = VarintTag(Stamp::kActorIdFieldNumber);
   FieldReader in(bytes);
-  bool ok = true;
-  while (ok && in.Next()) {
-    if (in.tag() == BytesTag(Stamp::kGrainFieldNumber)) ok = Read(in.bytes(), &out->grain);
-    if (in.tag() == BytesTag(Stamp::kEpochFieldNumber)) ok = Read(in.bytes(), &out->epoch);
-    if (in.tag() == VarintTag(Stamp::kActorIdFieldNumber)) out->actor_id = in.number();
-  }
-  return ok && in.ok();
+  return in.ReadAll<kGrain, kEpoch, kActor>([&](uint64_t tag) {
+    if (tag == kGrain) return Read(in.bytes(), grain);
+    if (tag == kEpoch) return Read(in.bytes(), &out->epoch);
+    if (tag == kActor) out->actor_id = in.number();
+    return true;
+  });
 }
 
 bool Read(std::string_view bytes, Header* out) {
@@ -129,25 +140,94 @@ bool Read(std::string_view bytes, Header* out) {
   return in.ok();
 }
 
-bool Read(std::string_view bytes, Status* out) {
+[[gnu::noinline]] bool Read(std::string_view bytes, Status* out) {
   wire::v1::WireStatus status;
   if (!status.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return false;
   *out = StatusFromWire(status);
   return true;
 }
 
-void Clear(UserMessage* message) {
-  Clear(&message->grain);
-  Clear(&message->sender);
-  message->actor_path.clear();
-  message->body.clear();
-  message->deadline = kNever;
-  message->target_epoch = {};
+[[gnu::noinline]] bool ReadHeader(uint64_t tag, std::string_view bytes,
+                                  std::vector<Header>* headers) {
+  if (headers->size() >= kHeaderFieldsMax) return false;
+  if (tag == BytesTag(User::kHeadersFieldNumber)) return Read(bytes, &headers->emplace_back());
+  headers->insert(headers->begin(), {kTraceparent, bytes});
+  return true;
 }
+
+[[gnu::noinline]] void Resize(std::vector<std::string>* askers, size_t size) {
+  askers->resize(size);
+}
+
+[[gnu::noinline]] std::string Encoded(const Status& status) {
+  wire::v1::WireStatus wire;
+  ToWire(status, &wire);
+  return wire.SerializeAsString();
+}
+
+// Reads the fields of one UserMessage.
+struct UserFields {
+  bool Take(uint64_t tag) {
+    switch (tag) {
+      case VarintTag(User::kRequestIdFieldNumber):
+        arrival.request_id = in.number();
+        return true;
+      case VarintTag(User::kTypeFieldNumber):
+        arrival.type = in.number();
+        return true;
+      case Fixed64Tag(User::kFlowFieldNumber):
+        arrival.flow = in.number();
+        return true;
+      case VarintTag(User::kTransferFieldNumber):
+        arrival.transfer = in.number();
+        return true;
+      case BytesTag(User::kGrainFieldNumber):
+        return Read(in.bytes(), &grain);
+      case BytesTag(User::kActorPathFieldNumber):
+        actor_path = in.bytes();
+        return true;
+      case BytesTag(User::kBodyFieldNumber):
+        body = in.bytes();
+        arrival.ends_with_body = in.at_end();
+        return true;
+      case VarintTag(User::kDeadlineRemainingUsFieldNumber):
+        remaining_us = in.number();
+        return true;
+      case BytesTag(User::kSenderFieldNumber):
+        return Read(in.bytes(), &sender, &out.sender);
+      case BytesTag(User::kTargetEpochFieldNumber):
+        return Read(in.bytes(), &out.target_epoch);
+      case BytesTag(User::kCallChainFieldNumber):
+        if (askers == out.call_chain.size()) Resize(&out.call_chain, askers + 1);
+        Overwrite(in.bytes(), &out.call_chain[askers++]);
+        return askers <= limits::kCallChainMax;
+      case BytesTag(User::kTraceparentFieldNumber):
+      case BytesTag(User::kHeadersFieldNumber):
+        return ReadHeader(tag, in.bytes(), &headers);
+      case VarintTag(User::kCompressionFieldNumber):
+      case VarintTag(User::kUncompressedBytesFieldNumber):
+        return in.number() == 0;
+      default:
+        return true;
+    }
+  }
+
+  FieldReader in;
+  Arrival& arrival;
+  UserMessage& out;
+  std::vector<Header>& headers;
+  GrainText& grain;  // these two lie outside, so that all other fields can stay in registers
+  GrainText& sender;
+  std::string_view actor_path{};
+  std::string_view body{};
+  uint64_t remaining_us = 0;
+  size_t askers = 0;
+};
 
 }  // namespace
 
-EnvelopeFields::EnvelopeFields(const UserMessage& message) : memory_(UpperBound(message)) {
+[[gnu::noinline, gnu::flatten]] EnvelopeFields::EnvelopeFields(const UserMessage& message)
+    : memory_(UpperBound(message)) {
   FieldWriter out(memory_.data());
   if (message.grain.kind.empty()) out.Bytes(User::kActorPathFieldNumber, message.actor_path);
   Put(out, User::kGrainFieldNumber, message.grain);
@@ -160,114 +240,66 @@ EnvelopeFields::EnvelopeFields(const UserMessage& message) : memory_(UpperBound(
   bytes_ = out.written();
 }
 
-EnvelopeFields::EnvelopeFields(const UserReply& reply) : memory_(UpperBound(reply)) {
+[[gnu::noinline, gnu::flatten]] EnvelopeFields::EnvelopeFields(const UserReply& reply)
+    : memory_(UpperBound(reply)) {
   FieldWriter out(memory_.data());
-  if (!reply.status.ok()) {
-    wire::v1::WireStatus status;
-    ToWire(reply.status, &status);
-    out.Bytes(Reply::kStatusFieldNumber, status.SerializeAsString());
-  }
+  if (!reply.status.ok()) out.Bytes(Reply::kStatusFieldNumber, Encoded(reply.status));
   Put(out, Reply::kSenderFieldNumber, reply.sender);
   bytes_ = out.written();
 }
 
-bool ReadEnvelope(std::string_view bytes, Time now, Arrival* arrival, UserMessage* out,
-                  std::vector<Header>* headers) {
-  Clear(out);
+[[gnu::noinline, gnu::flatten]] bool ReadEnvelope(std::string_view bytes, Time now,
+                                                  Arrival* arrival, UserMessage* out,
+                                                  std::vector<Header>* headers) {
+  out->target_epoch = {};
+  out->sender.epoch = {};
+  out->sender.actor_id = 0;
   headers->clear();
-  size_t askers = 0;
-  bool ok = true;
-  FieldReader in(bytes);
-  while (ok && in.Next()) {
-    switch (in.tag()) {
-      case VarintTag(User::kRequestIdFieldNumber):
-        arrival->request_id = in.number();
-        break;
-      case VarintTag(User::kTypeFieldNumber):
-        arrival->type = in.number();
-        break;
-      case Fixed64Tag(User::kFlowFieldNumber):
-        arrival->flow = in.number();
-        break;
-      case VarintTag(User::kTransferFieldNumber):
-        arrival->transfer = in.number();
-        break;
-      case BytesTag(User::kGrainFieldNumber):
-        ok = Read(in.bytes(), &out->grain);
-        break;
-      case BytesTag(User::kActorPathFieldNumber):
-        out->actor_path = in.bytes();
-        break;
-      case BytesTag(User::kBodyFieldNumber):
-        out->body = in.bytes();
-        arrival->ends_with_body = in.at_end();
-        break;
-      case VarintTag(User::kDeadlineRemainingUsFieldNumber):
-        out->deadline = DeadlineFromMicros(in.number(), now);
-        break;
-      case BytesTag(User::kSenderFieldNumber):
-        ok = Read(in.bytes(), &out->sender);
-        break;
-      case BytesTag(User::kTargetEpochFieldNumber):
-        ok = Read(in.bytes(), &out->target_epoch);
-        break;
-      case BytesTag(User::kCallChainFieldNumber):
-        if (askers == out->call_chain.size()) out->call_chain.emplace_back();
-        Overwrite(in.bytes(), &out->call_chain[askers++]);
-        ok = askers <= limits::kCallChainMax;
-        break;
-      case BytesTag(User::kTraceparentFieldNumber):
-        headers->insert(headers->begin(), {kTraceparent, in.bytes()});
-        ok = headers->size() <= kHeaderFieldsMax;
-        break;
-      case BytesTag(User::kHeadersFieldNumber):
-        ok = Read(in.bytes(), &headers->emplace_back()) && headers->size() <= kHeaderFieldsMax;
-        break;
-      case VarintTag(User::kCompressionFieldNumber):
-      case VarintTag(User::kUncompressedBytesFieldNumber):
-        ok = in.number() == 0;
-        break;
-      default:
-        break;
-    }
-  }
-  out->call_chain.resize(askers);
-  return ok && in.ok() && (out->grain.kind.empty() || out->actor_path.empty());
+  GrainText grain;
+  GrainText sender;
+  UserFields fields{FieldReader(bytes), *arrival, *out, *headers, grain, sender};
+  const bool ok =
+      fields.in.ReadAll<VarintTag(User::kRequestIdFieldNumber),
+                        BytesTag(User::kActorPathFieldNumber), BytesTag(User::kGrainFieldNumber),
+                        BytesTag(User::kSenderFieldNumber), BytesTag(User::kTargetEpochFieldNumber),
+                        BytesTag(User::kCallChainFieldNumber), VarintTag(User::kTypeFieldNumber),
+                        VarintTag(User::kDeadlineRemainingUsFieldNumber),
+                        Fixed64Tag(User::kFlowFieldNumber), BytesTag(User::kBodyFieldNumber)>(
+          [&fields](uint64_t tag) { return fields.Take(tag); });
+  if (!ok) return false;
+  grain.CopyTo(&out->grain);
+  sender.CopyTo(&out->sender.grain);
+  Overwrite(fields.actor_path, &out->actor_path);
+  Overwrite(fields.body, &out->body);
+  out->deadline = DeadlineFromMicros(fields.remaining_us, now);
+  if (out->call_chain.size() != fields.askers) Resize(&out->call_chain, fields.askers);
+  return grain.kind.empty() || fields.actor_path.empty();
 }
 
-bool ReadEnvelope(std::string_view bytes, Arrival* arrival, UserReply* out) {
-  Clear(&out->sender);
+[[gnu::flatten]] bool ReadEnvelope(std::string_view bytes, Arrival* arrival, UserReply* out) {
+  constexpr uint8_t kSender = BytesTag(Reply::kSenderFieldNumber);
+  constexpr uint8_t kRequest = VarintTag(Reply::kRequestIdFieldNumber);
+  constexpr uint8_t kBody = BytesTag(Reply::kBodyFieldNumber);
+  out->sender.epoch = {};
+  out->sender.actor_id = 0;
   out->status = absl::OkStatus();
   out->from_peer = true;
-  out->body.clear();
-  bool ok = true;
+  GrainText sender;
+  std::string_view body;
   FieldReader in(bytes);
-  while (ok && in.Next()) {
-    switch (in.tag()) {
-      case VarintTag(Reply::kRequestIdFieldNumber):
-        arrival->request_id = in.number();
-        break;
-      case VarintTag(Reply::kTransferFieldNumber):
-        arrival->transfer = in.number();
-        break;
-      case BytesTag(Reply::kStatusFieldNumber):
-        ok = Read(in.bytes(), &out->status);
-        break;
-      case BytesTag(Reply::kBodyFieldNumber):
-        out->body = in.bytes();
-        break;
-      case BytesTag(Reply::kSenderFieldNumber):
-        ok = Read(in.bytes(), &out->sender);
-        break;
-      case VarintTag(Reply::kCompressionFieldNumber):
-      case VarintTag(Reply::kUncompressedBytesFieldNumber):
-        ok = in.number() == 0;
-        break;
-      default:
-        break;
-    }
-  }
-  return ok && in.ok();
+  const bool ok = in.ReadAll<kSender, kRequest, kBody>([&](uint64_t tag) {
+    if (tag == kSender) return Read(in.bytes(), &sender, &out->sender);
+    if (tag == BytesTag(Reply::kStatusFieldNumber)) return Read(in.bytes(), &out->status);
+    if (tag == kRequest) arrival->request_id = in.number();
+    if (tag == kBody) body = in.bytes();
+    if (tag == VarintTag(Reply::kTransferFieldNumber)) arrival->transfer = in.number();
+    const bool must_be_zero = tag == VarintTag(Reply::kCompressionFieldNumber) ||
+                              tag == VarintTag(Reply::kUncompressedBytesFieldNumber);
+    return !must_be_zero || in.number() == 0;
+  });
+  sender.CopyTo(&out->sender.grain);
+  Overwrite(body, &out->body);
+  return ok;
 }
 
 }  // namespace quern::remoting

@@ -1,6 +1,6 @@
 #include "connection/tell_run.h"
 
-#include <cstring>
+#include <atomic>
 #include <utility>
 
 #include "quern/wire/v1/wire.pb.h"
@@ -10,10 +10,6 @@ namespace {
 
 constexpr char kBodyTag = BytesTag(wire::v1::UserMessage::kBodyFieldNumber);
 constexpr size_t kRunHeadBytesMax = 1024;
-
-[[gnu::always_inline]] inline bool IsSameText(const std::string& a, const std::string& b) {
-  return a.size() == b.size() && (a.empty() || std::memcmp(a.data(), b.data(), a.size()) == 0);
-}
 
 void CopyRunFields(const UserMessage& from, UserMessage* to) {
   Overwrite(from.grain.kind, &to->grain.kind);
@@ -35,26 +31,35 @@ bool HasOnlyRunFields(const UserMessage& message) {
 
 const PreparedFields* SentRun::Find(const UserMessage& message) const {
   const SenderStamp& sender = message.sender;
-  const bool continues =
-      sender.actor_id == first_.sender.actor_id && message.target_epoch == first_.target_epoch &&
-      IsSameText(message.actor_path, first_.actor_path) &&
-      IsSameText(message.grain.key, first_.grain.key) &&
-      IsSameText(message.grain.kind, first_.grain.kind) &&
-      IsSameText(message.type_name, first_.type_name) && sender.epoch == first_.sender.epoch &&
-      IsSameText(sender.grain.key, first_.sender.grain.key) &&
-      IsSameText(sender.grain.kind, first_.sender.grain.kind);
+  const bool continues = sender.actor_id == first_.sender.actor_id &&
+                         IsSameBytes(message.target_epoch, first_.target_epoch) &&
+                         IsSameText(message.actor_path, first_.actor_path) &&
+                         IsSameText(message.grain.key, first_.grain.key) &&
+                         IsSameText(message.grain.kind, first_.grain.kind) &&
+                         IsSameText(message.type_name, first_.type_name) &&
+                         IsSameBytes(sender.epoch, first_.sender.epoch) &&
+                         IsSameText(sender.grain.key, first_.sender.grain.key) &&
+                         IsSameText(sender.grain.kind, first_.sender.grain.kind);
   return continues && !bytes_.empty() && HasOnlyRunFields(message) ? &fields_ : nullptr;
 }
 
-void SentRun::Note(const UserMessage& message, const PreparedFields& fields) {
+[[gnu::noinline]] void SentRun::Note(const UserMessage& message, const PreparedFields& fields) {
   if (std::exchange(last_pair_, fields.pair) != fields.pair || !HasOnlyRunFields(message)) return;
   CopyRunFields(message, &first_);
   Overwrite(fields.bytes, &bytes_);
-  fields_ = {bytes_, fields.receiver, fields.pair};
+  fields_ = {bytes_, fields.receiver, fields.pair, NextRun()};
+}
+
+// Threads take their numbers in ranges, so that short runs do not contend for the counter.
+uint64_t SentRun::NextRun() const {
+  constexpr uint64_t kRange = 1U << 16;
+  static std::atomic<uint64_t> taken = 0;
+  return 1 + (fields_.run % kRange != 0 ? fields_.run
+                                        : taken.fetch_add(kRange, std::memory_order_relaxed));
 }
 
 std::optional<std::string_view> ReceivedRun::BodyOf(std::string_view bytes) const {
-  if (head_.empty() || !bytes.starts_with(head_)) return std::nullopt;
+  if (head_.empty() || !IsSameText(bytes.substr(0, head_.size()), head_)) return std::nullopt;
   bytes.remove_prefix(head_.size() - 1);
   FieldReader body(bytes);
   if (!body.Next() || !body.at_end()) return std::nullopt;
@@ -72,7 +77,8 @@ bool ReceivedRun::Read(std::string_view bytes, Arrival* arrival, UserMessage* ou
   return true;
 }
 
-void ReceivedRun::Note(std::string_view bytes, const Arrival& arrival, const UserMessage& message) {
+[[gnu::noinline]] void ReceivedRun::Note(std::string_view bytes, const Arrival& arrival,
+                                         const UserMessage& message) {
   if (std::exchange(last_flow_, arrival.flow) != arrival.flow || !arrival.ends_with_body ||
       arrival.request_id != 0 || arrival.transfer != 0 || message.deadline != kNever ||
       !HasOnlyRunFields(message)) {
@@ -96,7 +102,8 @@ void ReceivedRun::Note(std::string_view bytes, const Arrival& arrival, const Use
     const std::optional<std::string_view> body = run.BodyOf(next.bytes());
     if (!body.has_value() || body->size() > bodies_.size() - used) return;
     tells_.emplace_back().body = {bodies_.data() + used, body->size()};
-    used += body->copy(bodies_.data() + used, body->size());
+    CopyText(*body, bodies_.data() + used);
+    used += body->size();
   }
 }
 

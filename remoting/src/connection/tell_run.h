@@ -26,6 +26,7 @@ struct PreparedFields {
   std::string_view bytes;
   uint64_t receiver = 0;  // a hash
   uint64_t pair = 0;      // the hash of its sender and receiver
+  uint64_t run = 0;       // unique in this process; 0 if the message continues none
 };
 
 class SentRun {
@@ -36,6 +37,8 @@ class SentRun {
   void Note(const UserMessage& message, const PreparedFields& fields);
 
  private:
+  uint64_t NextRun() const;
+
   uint64_t last_pair_ = 0;
   UserMessage first_;  // without its body
   std::string bytes_;  // empty before the first run

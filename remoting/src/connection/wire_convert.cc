@@ -1,6 +1,7 @@
 #include "connection/wire_convert.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 #include <string>
 
@@ -15,8 +16,8 @@ bool IsControl(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7
 
 Status Invalid(const std::string& what) { return absl::InvalidArgumentError(what); }
 
-Status NotAName(const std::string& what, size_t bytes_max) {
-  return Invalid(what + " must be 1 to " + std::to_string(bytes_max) +
+[[gnu::noinline]] Status NotAName(const char* what, size_t bytes_max) {
+  return Invalid(std::string(what) + " must be 1 to " + std::to_string(bytes_max) +
                  " bytes of UTF-8 without control characters");
 }
 
@@ -39,31 +40,52 @@ Status CheckTypeAndSize(const std::string& type, const std::string& body, size_t
   return body.size() <= bytes_max ? absl::OkStatus() : TooLarge(type, body.size(), bytes_max);
 }
 
-// Returns true if all bytes are printable ASCII. It looks at eight at a time, because the names of
+template <typename Word>
+Word WordAt(const char* at) {
+  Word word;
+  std::memcpy(&word, at, sizeof word);
+  return word;
+}
+
+// Returns true if all bytes are printable ASCII. It looks at sixteen at a time, because the names of
 // each message are checked on both sides.
 bool IsPrintable(std::string_view text) {
-  constexpr uint64_t kOnes = 0x0101010101010101;
-  if (text.size() < sizeof kOnes) {
+  using Bytes [[gnu::vector_size(16)]] = uint8_t;
+  using Halves [[gnu::vector_size(16)]] = uint64_t;
+  const auto outside = [](Halves bytes) {
+    return std::bit_cast<Halves>(std::bit_cast<Bytes>(bytes) - uint8_t{' '} > uint8_t{'~' - ' '});
+  };
+  const char* at = text.data();
+  const char* const end = at + text.size();
+  Halves found;
+  if (text.size() >= 16) {
+    found = outside(WordAt<Halves>(end - 16));
+    for (; at < end - 16; at += 16) found |= outside(WordAt<Halves>(at));
+  } else if (text.size() >= 8) {
+    found = outside(Halves{WordAt<uint64_t>(at), WordAt<uint64_t>(end - 8)});
+  } else {
     return std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; });
   }
-  uint64_t outside = 0;
-  for (size_t at = 0; at < text.size(); at += sizeof kOnes) {
-    uint64_t word = 0;
-    std::memcpy(&word, text.data() + std::min(at, text.size() - sizeof word), sizeof word);
-    outside |= word | (word + kOnes) | (word - ' ' * kOnes);  // 0x80 and above, 0x7F, below ' '
-  }
-  return (outside & 0x80 * kOnes) == 0;
+  return (found[0] | found[1]) == 0;
+}
+
+[[gnu::noinline]] bool IsUtf8WithoutControls(std::string_view text) {
+  return !std::ranges::any_of(text, IsControl) && quern::internal::IsUtf8(text);
+}
+
+[[gnu::noinline]] Status TooManyAskers(size_t askers) {
+  return Invalid("a call chain has at most " + std::to_string(limits::kCallChainMax) +
+                 " askers, not " + std::to_string(askers));
 }
 
 }  // namespace
 
 bool IsName(std::string_view name, size_t bytes_max) {
   if (name.empty() || name.size() > bytes_max) return false;
-  return IsPrintable(name) ||
-         (!std::ranges::any_of(name, IsControl) && quern::internal::IsUtf8(name));
+  return IsPrintable(name) || IsUtf8WithoutControls(name);
 }
 
-Status TooLarge(std::string_view what, size_t bytes, size_t bytes_max) {
+[[gnu::noinline]] Status TooLarge(std::string_view what, size_t bytes, size_t bytes_max) {
   return WithReason(
       Invalid("cannot send " + std::string(what) + ": it has " + std::to_string(bytes) +
               " bytes, and a message has at most " + std::to_string(bytes_max) +
@@ -72,14 +94,15 @@ Status TooLarge(std::string_view what, size_t bytes, size_t bytes_max) {
 }
 
 // FAILED_PRECONDITION, because INVALID_ARGUMENT would say that the request was refused.
-UserReply UnsentReply(const Status& why) {
+[[gnu::noinline]] UserReply UnsentReply(const Status& why) {
   return {.status = WithReason(
               absl::FailedPreconditionError("the handler has run, but its reply cannot be sent: " +
                                             std::string(why.message())),
               ReasonOf(why))};
 }
 
-Status CheckUserMessage(const UserMessage& message, size_t body_bytes_max) {
+[[gnu::noinline, gnu::flatten]] Status CheckUserMessage(const UserMessage& message,
+                                                        size_t body_bytes_max) {
   if (message.grain.kind.empty()) {
     if (!IsName(message.actor_path, limits::kActorPathBytesMax)) {
       return NotAName("the path of an actor", limits::kActorPathBytesMax);
@@ -90,10 +113,8 @@ Status CheckUserMessage(const UserMessage& message, size_t body_bytes_max) {
   if (!message.sender.grain.kind.empty()) {
     if (Status status = message.sender.grain.Validate(); !status.ok()) return status;
   }
-  if (message.call_chain.size() > limits::kCallChainMax) {
-    return Invalid("a call chain has at most " + std::to_string(limits::kCallChainMax) +
-                   " askers, not " + std::to_string(message.call_chain.size()));
-  }
+  if (message.call_chain.size() > limits::kCallChainMax)
+    return TooManyAskers(message.call_chain.size());
   for (const std::string& path : message.call_chain) {
     if (!IsName(path, limits::kActorPathBytesMax)) {
       return NotAName("each asker in a call chain", limits::kActorPathBytesMax);

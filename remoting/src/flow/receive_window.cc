@@ -22,7 +22,7 @@ class ReceiveWindow::Account final : public CreditAccount {
         report_now_(std::move(report_now)),
         on_first_(std::move(on_first)) {}
 
-  void Return(uint64_t flow, uint32_t cost) override {
+  [[gnu::flatten]] void Return(uint64_t flow, uint32_t cost) override {
     {
       const ShortLock::Holder lock(lock_);
       if (!closed_) return Add(flow, cost);

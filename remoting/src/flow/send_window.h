@@ -51,6 +51,11 @@ class SendWindow {
 
   // Records that the message with this number of its source is the next one on the connection.
   void OnWritten(MessageSource& source, uint64_t number, bool is_tell = false);
+  // Acts as the last call of OnWritten() with the next number. Only with credits, and before more have arrived.
+  void OnRepeatWritten() {
+    ++written_;
+    ++unconfirmed_.back().count;
+  }
   // Counts the unconfirmed messages with `is_tell`. Returns 0 for a peer that confirms nothing.
   uint64_t CountTells();
 

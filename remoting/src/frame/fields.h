@@ -16,6 +16,8 @@
 #include <string>
 #include <string_view>
 
+#include "quern/runtime/internal/short_text.h"
+
 namespace quern::remoting {
 
 static_assert(std::endian::native == std::endian::little, "fixed fields are copied as they are");
@@ -27,14 +29,10 @@ constexpr uint32_t BytesTag(uint32_t field) { return field << 3 | 2; }
 // The most that a field takes besides the contents of its string.
 inline constexpr size_t kFieldBytesMax = 11;
 
-// Assigns bytes that lie outside of `to`. With the same size as before, that is only a copy.
-[[gnu::always_inline]] inline void Overwrite(std::string_view from, std::string* to) {
-  if (from.size() != to->size()) {
-    to->assign(from.data(), from.size());
-  } else if (!from.empty()) {
-    std::memcpy(to->data(), from.data(), from.size());
-  }
-}
+using quern::internal::CopyText;
+using quern::internal::IsSameBytes;
+using quern::internal::IsSameText;
+using quern::internal::Overwrite;
 
 // Writes fields with numbers below 16 into memory that the caller has made large enough.
 class FieldWriter {
@@ -48,7 +46,8 @@ class FieldWriter {
   void Fixed64(uint32_t field, uint64_t value) {
     if (value == 0) return;
     *at_++ = static_cast<char>(Fixed64Tag(field));
-    Raw({reinterpret_cast<const char*>(&value), sizeof value});
+    std::memcpy(at_, &value, sizeof value);
+    at_ += sizeof value;
   }
 
   void Bytes(uint32_t field, std::string_view bytes) {
@@ -57,7 +56,7 @@ class FieldWriter {
   }
   // Begins a field whose contents follow.
   void Length(uint32_t field, size_t bytes) { Put(BytesTag(field), bytes); }
-  void Raw(std::string_view bytes) { at_ += bytes.copy(at_, bytes.size()); }
+  void Raw(std::string_view bytes) { at_ = CopyText(bytes, at_); }
 
   // Writes a message whose fields `fill` writes to this object.
   template <typename Fill>
@@ -95,7 +94,20 @@ class FieldReader {
   // Reads the next field. Returns false at the end, and if it is malformed.
   [[gnu::always_inline]] bool Next() {
     if (at_ == end_) return false;
-    ok_ = ReadVarint(&tag_) && tag_ >= VarintTag(1) && ReadValue();
+    ok_ = ReadVarint(&tag_) && tag_ >= VarintTag(1) && ReadValue(tag_);
+    return ok_;
+  }
+
+  // Calls `visit` with the tag of each field, until it returns false or a field is malformed. Returns true at
+  // the end. Any fields may come in any order. But where the call is flattened, those that come in the order of
+  // `kUsual` need neither a parsed tag nor a jump by it.
+  template <uint8_t... kUsual, typename Visit>
+  bool ReadAll(const Visit& visit) {
+    static_assert(((kUsual < 0x80) && ...), "a tag of one byte");
+    if (!((!SkipTag(kUsual) || (ReadValue(kUsual) && visit(kUsual))) && ...)) return false;
+    while (Next()) {
+      if (!visit(tag_)) return false;
+    }
     return ok_;
   }
 
@@ -107,8 +119,14 @@ class FieldReader {
   [[gnu::always_inline]] std::string_view bytes() const { return {at_ - number_, number_}; }
 
  private:
-  [[gnu::always_inline]] bool ReadValue() {
-    switch (tag_ & 7) {
+  [[gnu::always_inline]] bool SkipTag(uint8_t tag) {
+    if (at_ == end_ || static_cast<uint8_t>(*at_) != tag) return false;
+    ++at_;
+    return true;
+  }
+
+  [[gnu::always_inline]] bool ReadValue(uint64_t tag) {
+    switch (tag & 7) {
       case VarintTag(0):
         return ReadVarint(&number_);
       case BytesTag(0):

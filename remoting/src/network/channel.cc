@@ -161,7 +161,7 @@ void Channel::Continue() {
   ServeChunks();
 }
 
-void Channel::ServeChunks() {
+[[gnu::noinline]] void Channel::ServeChunks() {
   if (sender_->chunks().empty() || std::exchange(chunks_served_, true)) return;
   OnExecutor([](Channel& self) {
     {

@@ -7,7 +7,7 @@
 
 namespace quern::remoting {
 
-void LaneQueue::Fetch() {
+[[gnu::flatten]] void LaneQueue::Fetch() {
   origin_.outbox->TakeUser(entry_, lane_ - kUserLane, &messages_, &asks_);
   for (OutboundAsk& ask : asks_) request_ids_.Push(env_->requests.Add(std::move(ask)));
   asks_.clear();
@@ -53,10 +53,18 @@ QueuedMessage LaneQueue::Next() {
 [[gnu::flatten]] void LaneQueue::WriteTo(Channel& channel) {
   const Time now = env_->clock.Now();
   LaneSender& sender = *channel.sender();
-  while (!empty() && sender.window().has_room() && !channel.HasUnsent(limits::kUnsentBytesHigh)) {
-    const QueuedMessage message = Next();
-    sender.Send(message, {this, number_}, messages_.LargeBody(message), now);
+  const auto has_room = [&] {
+    return sender.window().has_room() && !channel.HasUnsent(limits::kUnsentBytesHigh);
+  };
+  while (!empty() && has_room()) {
+    QueuedMessage message = Next();
+    const bool is_added = sender.Send(message, {this, number_}, messages_.LargeBody(message), now);
     messages_.Pop(message);
+    while (is_added && messages_.NextRepeats(&message) && has_room() &&
+           sender.SendRepeat(message, *this)) {
+      ++number_;
+      messages_.Pop(message);
+    }
   }
   channel.connection().Flush();
 }

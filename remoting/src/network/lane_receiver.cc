@@ -32,7 +32,7 @@ LaneReceiver::LaneReceiver(NetworkContext& env, Connection& connection, uint64_t
       // More than a sender begins, because the messages of earlier bodies may be on their way.
       bodies_(env.wire.connection_bytes_max + 2 * limits::kTransferBytesMax) {}
 
-bool LaneReceiver::TakeBody(uint64_t transfer, std::string* body) {
+[[gnu::noinline]] bool LaneReceiver::TakeBody(uint64_t transfer, std::string* body) {
   quern::internal::WakeBatch::
       FlushThread();  // earlier messages do not wait while this one is decoded
   std::optional<std::string> taken = bodies_.Take(transfer);
@@ -44,7 +44,8 @@ bool LaneReceiver::TakeBody(uint64_t transfer, std::string* body) {
   return true;
 }
 
-void LaneReceiver::OnUser(const Arrival& arrival, UserMessage& message, const Status& refusal) {
+[[gnu::flatten]] void LaneReceiver::OnUser(const Arrival& arrival, UserMessage& message,
+                                           const Status& refusal) {
   if (arrival.transfer != 0 && !TakeBody(arrival.transfer, &message.body)) return;
   if (window_.overdrawn()) return connection_.Close(CloseReason::kLimit, "the window was ignored");
   env_.counters.user_messages_received.Add(1);
@@ -63,7 +64,7 @@ void LaneReceiver::OnUser(const Arrival& arrival, UserMessage& message, const St
   Deliver(message, std::move(credit), std::move(replier));
   message.asker = nullptr;
   if (std::exchange(delivering_, 0) != 0 && !asker.expired()) {
-    askers_.insert_or_assign(arrival.request_id, std::move(asker));
+    askers_.Put(arrival.request_id, std::move(asker));
   }
 }
 
@@ -80,7 +81,7 @@ void LaneReceiver::OnTells(const Arrival& arrival, UserMessage& message,
   for (GroupedTell& tell : tells) tell.credit = {};  // those of refused tells, without the lock
 }
 
-void LaneReceiver::Deliver(UserMessage& message, Credit credit, Replier replier) {
+void LaneReceiver::Deliver(UserMessage& message, Credit&& credit, Replier&& replier) {
   const NodeIdentity& from = connection_.peer().identity;
   if (env_.lane_handler == nullptr) {
     return env_.handler->OnBorrowedMessage(from, message, std::move(credit), std::move(replier));
@@ -90,7 +91,7 @@ void LaneReceiver::Deliver(UserMessage& message, Credit credit, Replier replier)
                                    std::move(replier));
 }
 
-void LaneReceiver::Refuse(const Status& why, Replier replier) {
+[[gnu::noinline]] void LaneReceiver::Refuse(const Status& why, Replier replier) {
   UserReply reply{.status = why};
   if (replier) return std::move(replier).Send(reply);
   const ReleaserIfAny unlocked(env_.lock);
@@ -98,7 +99,7 @@ void LaneReceiver::Refuse(const Status& why, Replier replier) {
                   {{"peer", connection_.peer().identity.node_id}, {"why", why.ToString()}});
 }
 
-void LaneReceiver::OnReply(const Arrival& arrival, UserReply& reply) {
+[[gnu::flatten]] void LaneReceiver::OnReply(const Arrival& arrival, UserReply& reply) {
   if (arrival.transfer != 0 && !TakeBody(arrival.transfer, &reply.body)) return;
   quern::internal::MarkForeign(foreign_mark_, &reply.sender.epoch);
   env_.requests.OnReply(connection_.generation(), arrival.request_id, reply);
@@ -107,10 +108,10 @@ void LaneReceiver::OnReply(const Arrival& arrival, UserReply& reply) {
 // The Replier answers ABORTED when its handler has dropped it, which ends the request here as any
 // reply does. The peer ignores that reply.
 void LaneReceiver::OnCancel(uint64_t request_id) {
-  const auto found = askers_.find(request_id);
-  if (found == askers_.end()) return;
-  const std::weak_ptr<RemoteAsker> weak = std::move(found->second);
-  askers_.erase(found);
+  std::weak_ptr<RemoteAsker>* const found = askers_.Find(request_id);
+  if (found == nullptr) return;
+  const std::weak_ptr<RemoteAsker> weak = std::move(*found);
+  askers_.Erase(request_id);
   const ReleaserIfAny unlocked(env_.lock);
   if (const std::shared_ptr<RemoteAsker> asker = weak.lock()) asker->GiveUp();
 }
@@ -136,7 +137,7 @@ void LaneReceiver::OnChunk(const Chunk& chunk) {
 void LaneReceiver::OnAnswered(uint64_t request_id) {
   QUERN_DCHECK(asks_open_ > 0);
   --asks_open_;
-  askers_.erase(request_id);
+  askers_.Erase(request_id);
   if (delivering_ == request_id) delivering_ = 0;
 }
 

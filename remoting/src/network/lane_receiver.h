@@ -11,8 +11,7 @@
 #include <memory>
 #include <string>
 
-#include <absl/container/flat_hash_map.h>
-
+#include "base/id_table.h"
 #include "chunk/chunk_assembler.h"
 #include "network/network_context.h"
 
@@ -43,7 +42,7 @@ class LaneReceiver {
 
  private:
   bool TakeBody(uint64_t transfer, std::string* body);
-  void Deliver(UserMessage& message, Credit credit, Replier replier);
+  void Deliver(UserMessage& message, Credit&& credit, Replier&& replier);
   void Refuse(const Status& why, Replier replier);
 
   NetworkContext& env_;
@@ -54,7 +53,7 @@ class LaneReceiver {
   ChunkAssembler bodies_;
   uint32_t asks_open_ = 0;
   uint64_t delivering_ = 0;  // the ask that the handler has now, until it is answered
-  absl::flat_hash_map<uint64_t, std::weak_ptr<RemoteAsker>> askers_;  // by request id
+  IdTable<std::weak_ptr<RemoteAsker>> askers_;  // by request id
 };
 
 }  // namespace quern::remoting

@@ -14,7 +14,7 @@ LaneSender::LaneSender(NetworkContext& env, Connection& connection)
                   ? connection.peer().credits.window_bytes
                   : SendWindow::kUnlimited) {}
 
-void LaneSender::Send(const QueuedMessage& message, Origin origin, std::string* large_body,
+bool LaneSender::Send(const QueuedMessage& message, Origin origin, std::string* large_body,
                       Time now) {
   const bool is_reply = origin.source == nullptr;
   if (!is_reply) window_.Charge(*origin.source, message.encoded.flow, message.cost);
@@ -23,8 +23,17 @@ void LaneSender::Send(const QueuedMessage& message, Origin origin, std::string* 
   } else if (!is_reply && held_.contains(message.pair)) {
     Hold(message, origin, nullptr);
   } else {
-    Write(message, origin, now);
+    return Write(message, origin, now);
   }
+  return false;
+}
+
+bool LaneSender::SendRepeat(const QueuedMessage& tell, MessageSource& source) {
+  if (!window_.has_credits() || !connection_.encoder().AddRepeat(tell.encoded)) return false;
+  env_.counters.user_messages_sent.Add(1);
+  window_.Charge(source, tell.encoded.flow, tell.cost);
+  window_.OnRepeatWritten();
+  return true;
 }
 
 QueuedMessage LaneSender::Held::View() const {
@@ -102,10 +111,7 @@ bool LaneSender::Write(const QueuedMessage& message, Origin origin, Time now) {
     return false;
   }
   if (env_.fence->ClosedAt(now)) {
-    env_.counters.user_messages_fenced.Add(1);
-    Drop(message, origin,
-         absl::UnavailableError("cannot send to " + connection_.peer().identity.node_id +
-                                ": this node lost its lease"));
+    DropFenced(message, origin);
     return false;
   }
   if (const Status status = connection_.encoder().AddUser(message.encoded, now); !status.ok()) {
@@ -124,22 +130,33 @@ bool LaneSender::Write(const QueuedMessage& message, Origin origin, Time now) {
 }
 
 // Returns false if an error was written instead.
-[[gnu::noinline]] bool LaneSender::WriteReply(const QueuedMessage& reply, Time now) {
-  UserReply instead;
+bool LaneSender::WriteReply(const QueuedMessage& reply, Time now) {
   if (!reply.is_error && env_.fence->ClosedAt(now)) {
     // The handler ran, but its result no longer counts.
     env_.counters.user_messages_fenced.Add(1);
-    instead.status = absl::DeadlineExceededError(
-        "the node that ran the handler lost its lease before it replied: outcome unknown");
-  } else {
-    const Status status = connection_.encoder().AddReply(reply.encoded);
-    if (status.ok()) return true;
-    instead = UnsentReply(status);
+    WriteError(
+        reply.encoded.request_id,
+        {.status = absl::DeadlineExceededError(
+             "the node that ran the handler lost its lease before it replied: outcome unknown")});
+    return false;
   }
-  const EnvelopeFields fields(instead);
-  const EncodedMessage error{.fields = fields.bytes(), .request_id = reply.encoded.request_id};
-  connection_.encoder().AddReply(error).IgnoreError();
-  return false;
+  const Status status = connection_.encoder().AddReply(reply.encoded);
+  if (!status.ok()) WriteError(reply.encoded.request_id, UnsentReply(status));
+  return status.ok();
+}
+
+[[gnu::noinline]] void LaneSender::WriteError(uint64_t request_id, const UserReply& error) {
+  const EnvelopeFields fields(error);
+  connection_.encoder()
+      .AddReply({.fields = fields.bytes(), .request_id = request_id})
+      .IgnoreError();
+}
+
+[[gnu::noinline]] void LaneSender::DropFenced(const QueuedMessage& message, Origin origin) {
+  env_.counters.user_messages_fenced.Add(1);
+  Drop(message, origin,
+       absl::UnavailableError("cannot send to " + connection_.peer().identity.node_id +
+                              ": this node lost its lease"));
 }
 
 [[gnu::noinline]] void LaneSender::Drop(const QueuedMessage& message, Origin origin,

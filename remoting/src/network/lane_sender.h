@@ -33,8 +33,12 @@ class LaneSender {
   // `connection` is open.
   LaneSender(NetworkContext& env, Connection& connection);
 
-  // Adds a message or reply to the connection, holds it, or drops it. May move `large_body`.
-  void Send(const QueuedMessage& message, Origin origin, std::string* large_body, Time now);
+  // Adds a message or reply to the connection, holds it, or drops it. May move `large_body`. Returns true if
+  // it was added.
+  bool Send(const QueuedMessage& message, Origin origin, std::string* large_body, Time now);
+  // Adds a repeat of the tell that was added last, at the same `now`. Returns false, and does nothing, if that
+  // needs Send().
+  bool SendRepeat(const QueuedMessage& tell, MessageSource& source);
 
   // Sends what has waited for this body. Returns false if the transfer is unknown.
   bool OnArrived(uint64_t transfer);
@@ -69,6 +73,8 @@ class LaneSender {
   void Resume(Held held, Time now);
   bool Write(const QueuedMessage& message, Origin origin, Time now);
   bool WriteReply(const QueuedMessage& reply, Time now);
+  void WriteError(uint64_t request_id, const UserReply& error);
+  void DropFenced(const QueuedMessage& message, Origin origin);
   bool IsWanted(const QueuedMessage& message, Time now) const;
   void Drop(const QueuedMessage& message, Origin origin, const Status& why);
 

@@ -21,13 +21,14 @@ Channel* LaneSet::Find(uint64_t id) const {
   return found == channels_.end() || !found->second->connection().open() ? nullptr : found->second;
 }
 
-void LaneSet::SendReplies(MessageQueue& replies) {
+[[gnu::flatten]] void LaneSet::SendReplies(MessageQueue& replies) {
   if (replies.empty()) return;
   absl::InlinedVector<Channel*, 64> touched;
   const Time now = env_.clock.Now();
-  while (!replies.empty()) {
+  for (Channel* channel = nullptr; !replies.empty();) {
     const QueuedMessage reply = replies.Front();
-    if (Channel* const channel = Find(reply.channel)) {
+    if (channel == nullptr || channel->id != reply.channel) channel = Find(reply.channel);
+    if (channel != nullptr && channel->connection().open()) {
       if (!std::exchange(channel->flush_queued, true)) touched.push_back(channel);
       channel->receiver()->OnAnswered(reply.encoded.request_id);
       channel->sender()->Send(reply, {}, replies.LargeBody(reply), now);

@@ -1,5 +1,7 @@
 // A queue of encoded messages or replies, which lie one after the other in pooled buffers. A whole
 // queue passes to another thread without a copy (Splice). Used by one thread at a time.
+//
+// A tell that differs from the one before only in its short body is a repeat, of which only the body is stored.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_MESSAGE_QUEUE_H_
 #define QUERN_REMOTING_SRC_NETWORK_MESSAGE_QUEUE_H_
@@ -43,8 +45,9 @@ class MessageQueue {
  public:
   explicit MessageQueue(BufferPool& buffers) : buffers_(&buffers) {}
 
-  // Copies the message and `body`; moves `body` instead if the message is large.
-  void Push(const QueuedMessage& message, std::string& body);
+  // Copies the message and `body`; moves `body` instead if the message is large. Messages with the same `run`,
+  // unless that is 0, are tells without a deadline that differ only in their bodies and layouts.
+  void Push(const QueuedMessage& message, std::string& body, uint64_t run = 0);
 
   // Moves all messages of `other` to the end. Pop() has not been called on `other`.
   void Splice(MessageQueue& other);
@@ -61,11 +64,22 @@ class MessageQueue {
   }
   void Pop(const QueuedMessage& front);
 
+  // Makes `last`, which was just popped, the first message if that repeats it. Otherwise returns false.
+  bool NextRepeats(QueuedMessage* last);
+
  private:
+  bool PushRepeat(std::string_view body);
+  void AddBlock(size_t bytes);
+  void DropBlock();
+
   BufferPool* buffers_;
   Fifo<std::string> blocks_;
   Fifo<std::string> large_;
-  size_t at_ = 0;  // in the first block
+  size_t at_ = 0;           // in the first block
+  size_t repeated_at_ = 0;  // of the last whole message before that
+  uint64_t last_run_ = 0;   // of the last message, if that can be repeated
+  const std::string* last_layouts_ = nullptr;
+  size_t spliced_bytes_ = 0;  // about what the last Splice() has taken from this queue
   size_t size_ = 0;
 };
 

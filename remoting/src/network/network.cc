@@ -21,7 +21,7 @@ void Replier::Send(UserReply& reply) && {
   if (outbox != nullptr) outbox->Reply(channel_, request_id_, reply);
 }
 
-void Replier::Abort() {
+[[gnu::noinline]] void Replier::Abort() {
   UserReply reply{.status = absl::AbortedError("the receiver dropped the request without a reply")};
   std::move(*this).Send(reply);
 }

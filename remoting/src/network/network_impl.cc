@@ -114,16 +114,26 @@ Status NetworkImpl::LendLanes(size_t readers, LaneHandler* handler) {
   });
 }
 
-// Flattened as LaneQueue::WriteTo() is.
-[[gnu::flatten]] Outbox::Push NetworkImpl::Push(const PeerAddress& peer, UserMessage& message,
-                                                const PreparedFields& fields, OnReply* done,
-                                                bool direct) {
+Outbox::Push NetworkImpl::Push(const PeerAddress& peer, UserMessage& message,
+                               const PreparedFields& fields, OnReply* done, bool direct) {
   const auto lane =
       static_cast<uint16_t>(kUserLane + LaneOf(fields.receiver, env_.outbox->LanesTo(peer)));
   return env_.OriginOf(peer, lane).outbox->PushUser(peer, message, fields, done, direct);
 }
 
-TellResult NetworkImpl::TellBorrowed(const PeerAddress& peer, UserMessage& message) {
+// Flattened as LaneQueue::WriteTo() is.
+[[gnu::noinline, gnu::flatten]] Outbox::Push NetworkImpl::EncodeAndPush(const PeerAddress& peer,
+                                                                        UserMessage& message,
+                                                                        SentRun* run, OnReply* done,
+                                                                        bool direct) {
+  const EnvelopeFields fields(message);
+  const PreparedFields prepared = Prepare(message, fields);
+  if (run != nullptr) run->Note(message, prepared);
+  return Push(peer, message, prepared, done, direct);
+}
+
+[[gnu::flatten]] TellResult NetworkImpl::TellBorrowed(const PeerAddress& peer,
+                                                      UserMessage& message) {
   if (env_.fence->IsClosed(env_.clock) || message.body.size() > message_bytes_max()) {
     return TellResult::kUnreachable;
   }
@@ -132,10 +142,7 @@ TellResult NetworkImpl::TellBorrowed(const PeerAddress& peer, UserMessage& messa
   if (const PreparedFields* const known = run->Find(message)) {
     push = Push(peer, message, *known, nullptr, /*direct=*/false);
   } else if (CheckUserMessage(message, message_bytes_max()).ok()) {
-    const EnvelopeFields fields(message);
-    const PreparedFields prepared = Prepare(message, fields);
-    run->Note(message, prepared);
-    push = Push(peer, message, prepared, nullptr, /*direct=*/false);
+    push = EncodeAndPush(peer, message, &*run, nullptr, /*direct=*/false);
   }
   if (push == Outbox::Push::kAccepted) return TellResult::kAccepted;
   return push == Outbox::Push::kFull ? TellResult::kFull : TellResult::kUnreachable;
@@ -153,8 +160,7 @@ void NetworkImpl::Request(const PeerAddress& peer, UserMessage& message, OnReply
   Status status = env_.fence->IsClosed(env_.clock) ? Fenced(peer)
                                                    : CheckUserMessage(message, message_bytes_max());
   if (status.ok()) {
-    const Outbox::Push push =
-        Push(peer, message, Prepare(message, EnvelopeFields(message)), &done, direct);
+    const Outbox::Push push = EncodeAndPush(peer, message, nullptr, &done, direct);
     if (push == Outbox::Push::kAccepted) return;
     status = env_.outbox->Refusal(push, peer);
   }

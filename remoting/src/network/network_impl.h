@@ -102,6 +102,8 @@ class NetworkImpl final : public Network {
   size_t user_lanes() const { return static_cast<size_t>(env_.wire.user_lanes); }
 
  private:
+  Outbox::Push EncodeAndPush(const PeerAddress& peer, UserMessage& message, SentRun* run,
+                             OnReply* done, bool direct);
   Outbox::Push Push(const PeerAddress& peer, UserMessage& message, const PreparedFields& fields,
                     OnReply* done, bool direct);
   void Drain();

@@ -18,7 +18,7 @@ using quern::internal::WakeBatch;
 constexpr uint64_t kGoldenRatio = 0x9E3779B97F4A7C15;  // spreads consecutive numbers
 
 // So many asks or replies leave without waiting for more, so that both nodes work at the same time.
-constexpr size_t kAwaitedPerWrite = 16;
+constexpr size_t kAwaitedPerWrite = 32;
 
 // The activations of a grain are one sender.
 uint64_t SenderOf(const UserMessage& message) {
@@ -157,7 +157,9 @@ template <typename Add>
 Outbox::Push Outbox::AddToPeer(const PeerAddress& peer, Add add, Queued what) {
   const auto add_to_peer = [&] {
     if (peer.address.empty() && !connected_.contains(peer.process_id)) return Push::kDown;
-    const bool is_last = last_found_ != nullptr && last_found_->address == peer;
+    const bool is_last = last_found_ != nullptr &&
+                         IsSameBytes(last_found_->address.process_id, peer.process_id) &&
+                         IsSameText(last_found_->address.address, peer.address);
     Entry* const entry = is_last ? last_found_ : FindLocked(peer, limits::kPeersMax);
     if (entry == nullptr) return Push::kFull;
     if (entry->closed) return Push::kClosed;
@@ -187,9 +189,9 @@ Outbox::Push Outbox::PushUser(const PeerAddress& peer, UserMessage& message,
     ShareBudget(/*exactly=*/false);
     ++queued_.messages;
     queued_.bytes += fields.bytes.size() + message.body.size();
-    lane.messages.Push(queued, message.body);
+    lane.messages.Push(queued, message.body, message.deadline == kNever ? fields.run : 0);
     if (done != nullptr)
-      lane.asks.push_back({std::move(*done), message.deadline, message.number, direct});
+      lane.asks.emplace_back(std::move(*done), message.deadline, message.number, direct);
     return true;
   };
   return AddToPeer(peer, add, done == nullptr ? Queued::kTell : Queued::kAwaited);
@@ -208,7 +210,7 @@ Outbox::Push Outbox::PushSystem(const PeerAddress& peer, OutboundSystem& item) {
   });
 }
 
-void Outbox::Reply(uint64_t channel, uint64_t request_id, UserReply& reply) {
+[[gnu::flatten]] void Outbox::Reply(uint64_t channel, uint64_t request_id, UserReply& reply) {
   if (!reply.status.ok()) reply.body.clear();
   if (reply.body.size() > options_.message_bytes_max) {
     reply = UnsentReply(TooLarge("the reply", reply.body.size(), options_.message_bytes_max));

@@ -28,10 +28,10 @@ void EndEach(std::vector<Ended> ended, const Status& unsent, const Status& unkno
 
 }  // namespace
 
-uint64_t PendingRequests::Add(OutboundAsk ask) {
-  const Time latest = clock_.Now() + limits::kDeadlineMax;
+uint64_t PendingRequests::Add(OutboundAsk&& ask) {
+  if (ask.deadline > latest_) latest_ = clock_.Now() + limits::kDeadlineMax;
   const uint64_t id =
-      asks_.Add(std::min(ask.deadline, latest), {std::move(ask.done), ask.direct}, ask.number);
+      asks_.Add(std::min(ask.deadline, latest_), {std::move(ask.done), ask.direct}, ask.number);
   if (refuses_asks_) {
     FailAsk(id, absl::UnavailableError(kStoppedBeforeSending));
   } else if (asks_.size() > limits::kRequestsOutstandingMax) {
@@ -46,7 +46,7 @@ void PendingRequests::Add(OutboundSystem& message) {
   message.request_id = calls_.Add(message.deadline, std::exchange(message.done, nullptr));
 }
 
-void PendingRequests::FailAsk(uint64_t request_id, const Status& status) {
+[[gnu::noinline]] void PendingRequests::FailAsk(uint64_t request_id, const Status& status) {
   if (auto done = asks_.TakeUnsent(request_id)) {
     EndSoon([done = *std::move(done), reply = UserReply{status}]() mutable { done(reply); });
   }
@@ -58,7 +58,7 @@ void PendingRequests::FailCall(uint64_t request_id, const Status& status) {
   }
 }
 
-void PendingRequests::EndSoon(absl::AnyInvocable<void()> end) {
+[[gnu::noinline]] void PendingRequests::EndSoon(absl::AnyInvocable<void()> end) {
   failed_.push_back(std::move(end));
   if (failed_.size() == 1) executor_.Post(lifetime_.Guard([this] { EndFailed(); }));
 }

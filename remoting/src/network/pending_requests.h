@@ -40,7 +40,7 @@ class PendingRequests {
       : executor_(executor), clock_(clock), lock_(lock) {}
 
   // Returns the request id. An ask above limits::kRequestsOutstandingMax fails, and is not pending.
-  uint64_t Add(OutboundAsk ask);
+  uint64_t Add(OutboundAsk&& ask);
   // Takes the callback out of a message that has one, and numbers it.
   void Add(OutboundSystem& message);
 
@@ -78,6 +78,7 @@ class PendingRequests {
   std::vector<absl::AnyInvocable<void()>> failed_;
   Executor::TimerId deadline_timer_ = 0;
   Time deadline_armed_ = kNever;
+  Time latest_ = Time::min();  // a deadline up to this one is within the limit
   bool refuses_asks_ = false;
   support::Lifetime lifetime_;
 };

@@ -17,11 +17,11 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
-#include <absl/container/flat_hash_map.h>
-
+#include "base/id_table.h"
 #include "quern/remoting/limits.h"
 #include "quern/runtime/clock.h"
 
@@ -39,28 +39,28 @@ class RequestTable {
 
   // `number` is chosen by the caller, who may Forget() the request by it; 0: none. Two requests
   // under way should not have the same one: only the first could be forgotten.
-  uint64_t Add(Time deadline, Done done, uint64_t number = 0) {
-    const bool numbered = number != 0 && !requests_.contains(IdOf(number));
+  uint64_t Add(Time deadline, Done&& done, uint64_t number = 0) {
+    const bool numbered = number != 0 && !requests_.Contains(IdOf(number));
     const uint64_t id = numbered ? IdOf(number) : 2 * last_id_++ + 1;
-    requests_.emplace(id, Request{std::move(done), deadline, 0});
+    requests_.Put(id, std::move(done), deadline);
     if (deadline != kNever) {
       deadlines_.push_back({deadline, id});
-      std::push_heap(deadlines_.begin(), deadlines_.end(), Later);
-      DropStale();
+      next_deadline_ = std::min(next_deadline_, deadline);
+      if (deadlines_.size() >= 2 * requests_.size() + kStaleDeadlinesKept) DropStale();
     }
     return id;
   }
 
   // `position` counts the messages of the channel from 1; 0 if they are not counted.
   bool MarkSent(uint64_t id, uint64_t channel, uint64_t position = 0) {
-    const auto found = requests_.find(id);
-    if (found == requests_.end()) return false;
-    found->second.channel = channel;
-    found->second.position = position;
+    Request* const found = requests_.Find(id);
+    if (found == nullptr) return false;
+    found->channel = channel;
+    found->position = position;
     return true;
   }
 
-  bool Contains(uint64_t id) const { return requests_.contains(id); }
+  bool Contains(uint64_t id) const { return requests_.Contains(id); }
 
   // Returns the id of a request with a number. Requests without a number have odd ids.
   static uint64_t IdOf(uint64_t number) { return 2 * number; }
@@ -68,29 +68,31 @@ class RequestTable {
   // Ends a request without its callback. Returns the channel that carried it, or 0 if it was not
   // sent or has ended. The callback is destroyed, or moved to `done`.
   uint64_t Forget(uint64_t number, Done* done = nullptr) {
-    const auto found = requests_.find(IdOf(number));
-    if (found == requests_.end()) return 0;
-    Request request = std::move(found->second);  // destroyed last: its callback owns objects
-    requests_.erase(found);
+    Request* const found = requests_.Find(IdOf(number));
+    if (found == nullptr) return 0;
+    Request request = std::move(*found);  // destroyed last: its callback owns objects
+    requests_.Erase(IdOf(number));
     if (done != nullptr) *done = std::move(request.done);
     return request.channel;
   }
 
   // Moves a request that was not sent to another table. Returns its id there; 0 if it has ended.
   uint64_t MoveTo(RequestTable& other, uint64_t id) {
-    auto moved = requests_.extract(id);
-    if (moved.empty()) return 0;
-    return other.Add(moved.mapped().deadline, std::move(moved.mapped().done),
-                     id % 2 == 0 ? id / 2 : 0);
+    Request* const found = requests_.Find(id);
+    if (found == nullptr) return 0;
+    Request moved = std::move(*found);
+    requests_.Erase(id);
+    return other.Add(moved.deadline, std::move(moved.done), id % 2 == 0 ? id / 2 : 0);
   }
 
   // Returns the callback for a reply. A reply counts only on the channel that carried the
   // request.
   std::optional<Done> Take(uint64_t id, uint64_t channel) {
-    const auto found = requests_.find(id);
-    if (found == requests_.end() || found->second.channel != channel) return std::nullopt;
-    Done done = std::move(found->second.done);
-    requests_.erase(found);
+    std::optional<Done> done;
+    if (Request* const found = requests_.Find(id); found != nullptr && found->channel == channel) {
+      done.emplace(std::move(found->done));
+      requests_.Erase(id);
+    }
     return done;
   }
 
@@ -99,15 +101,19 @@ class RequestTable {
 
   std::vector<Ended> TakeExpired(Time now) {
     std::vector<Ended> ended;
+    while (heaped_ < deadlines_.size())
+      std::ranges::push_heap(std::span(deadlines_).first(++heaped_), Later);
     while (!deadlines_.empty() && deadlines_.front().at <= now) {
       const uint64_t id = deadlines_.front().id;
       std::pop_heap(deadlines_.begin(), deadlines_.end(), Later);
       deadlines_.pop_back();
-      const auto found = requests_.find(id);
-      if (found == requests_.end()) continue;
-      ended.push_back({std::move(found->second.done), found->second.channel != 0});
-      requests_.erase(found);
+      --heaped_;
+      Request* const found = requests_.Find(id);
+      if (found == nullptr) continue;
+      ended.push_back({std::move(found->done), found->channel != 0});
+      requests_.Erase(id);
     }
+    next_deadline_ = deadlines_.empty() ? kNever : deadlines_.front().at;
     return ended;
   }
 
@@ -121,16 +127,18 @@ class RequestTable {
   }
 
   // Returns when TakeExpired() may next return something; kNever if there are no deadlines.
-  Time next_deadline() const { return deadlines_.empty() ? kNever : deadlines_.front().at; }
+  Time next_deadline() const { return next_deadline_; }
 
   size_t size() const { return requests_.size(); }
   size_t deadlines() const { return deadlines_.size(); }
 
  private:
   struct Request {
+    Request(Done&& done_in, Time deadline_in) : done(std::move(done_in)), deadline(deadline_in) {}
+
     Done done;
     Time deadline;
-    uint64_t channel;  // 0: not sent
+    uint64_t channel = 0;  // 0: not sent
     uint64_t position = 0;
   };
   struct Deadline {
@@ -146,34 +154,33 @@ class RequestTable {
   // hashing.
   template <typename Predicate>
   std::vector<Ended> TakeIf(Predicate predicate, uint64_t read) {
-    std::vector<std::pair<uint64_t, Ended>> found;
-    for (auto it = requests_.begin(); it != requests_.end();) {
-      if (!predicate(it->second)) {
-        ++it;
-        continue;
-      }
-      const bool sent = it->second.channel != 0 && it->second.position <= read;
-      found.emplace_back(it->first, Ended{std::move(it->second.done), sent});
-      requests_.erase(it++);
-    }
-    std::ranges::sort(found, {}, [](const auto& entry) { return entry.first; });
+    std::vector<uint64_t> ids = requests_.IdsIf(predicate);
+    std::ranges::sort(ids);
     std::vector<Ended> ended;
-    for (auto& [id, end] : found) ended.push_back(std::move(end));
+    for (const uint64_t id : ids) {
+      Request& request = *requests_.Find(id);
+      ended.push_back({std::move(request.done), request.channel != 0 && request.position <= read});
+      requests_.Erase(id);
+    }
     return ended;
   }
 
-  // Removes the deadlines of answered requests, once they make up more than half of the heap.
-  void DropStale() {
-    if (deadlines_.size() < 2 * requests_.size() + kStaleDeadlinesKept) return;
-    std::erase_if(deadlines_, [this](const Deadline& d) { return !requests_.contains(d.id); });
-    std::make_heap(deadlines_.begin(), deadlines_.end(), Later);
+  // Removes the deadlines of answered requests, once they make up more than half of all.
+  [[gnu::noinline, gnu::flatten]] void DropStale() {
+    std::erase_if(deadlines_, [this](const Deadline& d) { return !requests_.Contains(d.id); });
+    heaped_ = 0;
+    next_deadline_ = kNever;
+    for (const Deadline& left : deadlines_) next_deadline_ = std::min(next_deadline_, left.at);
   }
 
   static constexpr size_t kStaleDeadlinesKept = 1024;
 
   uint64_t last_id_ = 0;
-  absl::flat_hash_map<uint64_t, Request> requests_;
-  std::vector<Deadline> deadlines_;  // a heap with the earliest deadline first
+  IdTable<Request> requests_;
+  // The first `heaped_` are a heap with the earliest on top. Most requests end before theirs is needed there.
+  std::vector<Deadline> deadlines_;
+  size_t heaped_ = 0;
+  Time next_deadline_ = kNever;
 };
 
 }  // namespace quern::remoting

@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "quern/runtime/epoch.h"
+#include "quern/runtime/internal/short_text.h"
 #include "quern/runtime/internal/utf8.h"
 
 namespace quern {
@@ -28,8 +29,18 @@ char* PutPart(std::string_view part, char* out) {
   static_assert(std::endian::native == std::endian::little);
   const uint64_t size = part.size();
   std::memcpy(out, &size, sizeof size);
-  std::memcpy(out + sizeof size, part.data(), size);
-  return out + sizeof size + size;
+  return internal::CopyText(part, out + sizeof size);
+}
+
+uint64_t HashIn(char* memory, const GrainId& id, uint64_t seed) {
+  const char* const end = PutPart(id.key, PutPart(id.kind, memory));
+  const auto size = static_cast<size_t>(end - memory);
+  return seed == 0 ? XXH3_64bits(memory, size) : XXH3_64bits_withSeed(memory, size, seed);
+}
+
+[[gnu::noinline]] uint64_t HashOfLong(const GrainId& id, uint64_t seed) {
+  std::string memory(2 * sizeof(uint64_t) + id.kind.size() + id.key.size(), '\0');
+  return HashIn(memory.data(), id, seed);
 }
 
 }  // namespace
@@ -55,19 +66,11 @@ Status GrainId::Validate() const {
   return absl::OkStatus();
 }
 
-uint64_t StableHash(const GrainId& id, uint64_t seed) {
-  const size_t size = 2 * sizeof(uint64_t) + id.kind.size() + id.key.size();
-  // A valid id always fits into the array. Every call of a grain computes this hash, so it must not
-  // allocate.
-  std::array<char, 2 * sizeof(uint64_t) + kKindBytesMax + kKeyBytesMax> inlined;
-  std::string allocated;
-  char* bytes = inlined.data();
-  if (size > inlined.size()) {
-    allocated.resize(size);
-    bytes = allocated.data();
-  }
-  PutPart(id.key, PutPart(id.kind, bytes));
-  return XXH3_64bits_withSeed(bytes, size, seed);
+// Every call of a grain computes this hash, so it must not allocate for a valid id.
+[[gnu::flatten]] uint64_t StableHash(const GrainId& id, uint64_t seed) {
+  if (id.kind.size() + id.key.size() > kKindBytesMax + kKeyBytesMax) return HashOfLong(id, seed);
+  std::array<char, 2 * sizeof(uint64_t) + kKindBytesMax + kKeyBytesMax> memory;
+  return HashIn(memory.data(), id, seed);
 }
 
 std::string Epoch::ToString() const {

@@ -42,7 +42,7 @@ CallChain* CallChain::Unawaited(Cell* asker, CallChain* outer, bool open) {
   return new CallChain(asker, {}, outer, {.is_link = true, .open = open});
 }
 
-CallChain* CallChain::FromPaths(std::span<const std::string> paths) {
+[[gnu::flatten]] CallChain* CallChain::FromPaths(std::span<const std::string> paths) {
   CallChain* chain = nullptr;
   for (const std::string& path : paths) {
     auto* inner = new CallChain(nullptr, path, chain, {});
@@ -113,7 +113,7 @@ std::vector<std::string> CallChain::Paths() const {
   return paths;
 }
 
-void CallChain::CopyPaths(std::vector<std::string>* paths) const {
+[[gnu::flatten]] void CallChain::CopyPaths(std::vector<std::string>* paths) const {
   size_t count = 0;
   for (const CallChain* c = this; c != nullptr; c = c->NextWaiting()) {
     if (c->link_.load(std::memory_order_seq_cst) == Link::kNone) break;

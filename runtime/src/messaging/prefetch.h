@@ -13,18 +13,19 @@
 namespace quern::internal {
 
 // Any address is allowed.
-inline void PrefetchLines(const void* begin, size_t bytes) {
+[[gnu::always_inline]] inline void PrefetchLines(const void* begin, size_t bytes) {
   constexpr size_t kLineBytes = 64;
   const char* const first = static_cast<const char*>(begin);
+#pragma GCC unroll 8
   for (size_t at = 0; at < bytes; at += kLineBytes) PrefetchToWrite(first + at);
   PrefetchToWrite(first + bytes - 1);
 }
 
-// Prefetches the block of this class that the calling thread will allocate next.
-inline void PrefetchNextBlock(uint8_t block_class) {
+// Prefetches the first bytes of the block of this class that the calling thread will allocate next.
+[[gnu::always_inline]] inline void PrefetchNextBlock(uint8_t block_class, size_t bytes) {
   void* const block = TakeBlock(block_class);
   if (block == nullptr) return;
-  PrefetchLines(block, BlockBytes(block_class));
+  PrefetchLines(block, bytes);
   FreeBlockMemory(block, block_class);
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "quern/runtime/internal/foreign_epoch.h"
+#include "quern/runtime/internal/short_text.h"
 
 namespace quern::internal {
 namespace {
@@ -28,6 +29,11 @@ EpochGuard::EpochGuard(size_t grains_max)
 Epoch EpochGuard::RaiseTo(const GrainId& id, const Epoch& epoch) {
   Shard& shard = ShardOf(id);
   absl::MutexLock lock(&shard.mutex);
+  if (!shard.by_use.empty()) {
+    const auto& [last, highest] = shard.by_use.front();
+    if (highest == epoch && IsSameText(last.key, id.key) && IsSameText(last.kind, id.kind))
+      return epoch;
+  }
   const auto found = shard.by_id.find(id);
   if (found != shard.by_id.end()) {
     shard.by_use.splice(shard.by_use.begin(), shard.by_use, *found);

@@ -156,11 +156,9 @@ void internal::KeepEncoded(RemoteMessage& message, std::string body) {
   message.get()->extra->original = std::make_unique<const std::string>(std::move(body));
 }
 
-// A message without a target has come from another node, so it is the first of its name.
-Status internal::CheckNamesakes(const RemoteMessage& message) {
-  const EnvelopeExtra& extra = Extra(message.get());
+[[gnu::noinline]] static Status CheckBareNumber(const EnvelopeExtra& extra) {
+  using internal::ProxyCell, internal::WireEntry, internal::WireTable;
   const WireEntry& own = *extra.wire;
-  if (!IsBareNumber(own) || !extra.target) return absl::OkStatus();
   const WireTable& table = *static_cast<const ProxyCell&>(*extra.target).wire();
   for (const WireEntry& other : std::span(table.entries, table.count)) {
     if (other.signature == own.signature) break;
@@ -172,6 +170,12 @@ Status internal::CheckNamesakes(const RemoteMessage& message) {
         std::string(own.type_name()) + " on the wire; wrap one of them in a struct");
   }
   return absl::OkStatus();
+}
+
+// A message without a target has come from another node, so it is the first of its name.
+Status internal::CheckNamesakes(const RemoteMessage& message) {
+  const EnvelopeExtra& extra = Extra(message.get());
+  return IsBareNumber(*extra.wire) && extra.target ? CheckBareNumber(extra) : absl::OkStatus();
 }
 
 bool internal::AskerContinues(const RemoteMessage& message) {

@@ -1,5 +1,7 @@
 #include "system/inbound_message.h"
 
+#include <array>
+#include <cstddef>
 #include <exception>
 #include <memory>
 #include <string>
@@ -18,6 +20,7 @@
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/json_writer.h"
 #include "quern/runtime/internal/reused_memory.h"
+#include "quern/runtime/internal/short_text.h"
 #include "quern/runtime/logger.h"
 #include "system/system_core.h"
 
@@ -32,17 +35,18 @@ namespace {
 class InboundAsk final : public Completion, public RemoteAsker {
  public:
   InboundAsk(CellServices& services, Envelope* envelope, const InboundType& type,
-             TranslationPtr to_asker, absl::AnyInvocable<void(EncodedReply&)> on_reply)
+             TranslationPtr to_asker, absl::AnyInvocable<void(EncodedReply&)>&& on_reply)
       : services_(services),
         envelope_(envelope),
         wire_(type.entry),
         as_json_(type.reply_as_json),
         to_asker_(std::move(to_asker)),
         on_reply_(std::move(on_reply)),
-        slot_(AllocateSmall(wire_->signature->reply_slot_bytes)) {}
+        slot_(HasSmallSlot() ? small_slot_.data()
+                             : AllocateSmall(wire_->signature->reply_slot_bytes)) {}
   ~InboundAsk() override {
     if (!given_up_) ReleaseAsker(envelope_);
-    FreeSmall(slot_, wire_->signature->reply_slot_bytes);
+    if (!HasSmallSlot()) FreeSmall(slot_, wire_->signature->reply_slot_bytes);
   }
 
   // Makes `asker` the asker of its envelope, and keeps it alive until the ask has ended.
@@ -52,12 +56,15 @@ class InboundAsk final : public Completion, public RemoteAsker {
     asker->self_ = asker;
   }
 
-  void Done() override {
+  [[gnu::flatten]] void Done() override {
     const std::shared_ptr<InboundAsk> self = std::move(self_);
     const Scratch<EncodedReply> scratch;
     EncodedReply& reply = *scratch;
     reply.body.clear();
-    reply.sender = {};
+    reply.sender.grain.kind.clear();
+    reply.sender.grain.key.clear();
+    reply.sender.epoch = {};
+    reply.sender.actor_id = 0;
     const std::exception_ptr thrown = Caught([&] { reply.status = Encode(&reply.body); });
     if (thrown != nullptr) [[unlikely]] {
       reply.status = DescribeException(thrown, "the Codec of the reply");
@@ -81,6 +88,8 @@ class InboundAsk final : public Completion, public RemoteAsker {
   }
 
  private:
+  bool HasSmallSlot() const { return wire_->signature->reply_slot_bytes <= sizeof small_slot_; }
+
   Status Encode(std::string* out) const {
     if (as_json_ == nullptr) [[likely]]
       return wire_->encode_reply(slot_, out);
@@ -88,7 +97,7 @@ class InboundAsk final : public Completion, public RemoteAsker {
     return status.ok() ? AppendJsonOfValue(*as_json_, wire_->reply_value(slot_), out) : status;
   }
 
-  void Translate(EncodedReply& reply) const {
+  [[gnu::noinline]] void Translate(EncodedReply& reply) const {
     const std::string own = std::exchange(reply.body, {});
     bool dropped = false;
     const Status applied = to_asker_->Apply(own, &reply.body, &dropped);
@@ -104,6 +113,7 @@ class InboundAsk final : public Completion, public RemoteAsker {
   const JsonShape* const as_json_;
   const TranslationPtr to_asker_;  // null if the asker has the same layout of the reply
   absl::AnyInvocable<void(EncodedReply&)> on_reply_;
+  alignas(std::max_align_t) std::array<char, 48> small_slot_;
   void* const slot_;
   bool given_up_ = false;
   std::shared_ptr<InboundAsk> self_;
@@ -122,7 +132,7 @@ void WarnOfNamesakes(Logger& logger, const WireTable& wire, const WireEntry& fir
   }
 }
 
-Status NotHandled(const WireEntry& entry, const Status& why) {
+[[gnu::noinline]] Status NotHandled(const WireEntry& entry, const Status& why) {
   const std::string text = std::string(why.message()) + "; the request " +
                            std::string(entry.type_name()) + " was not handled";
   return BlameReceiver(WithCausesOf(absl::DataLossError(text), why));
@@ -157,8 +167,9 @@ StatusOr<RemoteMessage> MakeInbound(SystemCore& core, const InboundType& type,
     return decoded;
   }
   EnvelopeExtra& extra = ExtraOf(*envelope);
-  PrefetchNextBlock(envelope->size_class);
-  PrefetchNextBlock(BlockClassFor(sizeof(EnvelopeExtra)));
+  PrefetchNextBlock(envelope->size_class,
+                    ask ? sizeof(Envelope) + sizeof(AskBlock) : kBlockBytes[0]);
+  PrefetchNextBlock(BlockClassFor(sizeof(EnvelopeExtra)), sizeof(EnvelopeExtra));
   if (!message.sender.grain.kind.empty()) extra.sender.grain = message.sender.grain;
   extra.sender.epoch = message.sender.epoch;
   extra.sender.actor_id = message.sender.actor_id;
@@ -230,10 +241,13 @@ StatusOr<InboundType> FindInboundType(SystemCore& core, std::string_view kind,
                    ErrorCause::kReceiverTooOld);
 }
 
-StatusOr<RemoteMessage> DecodeInbound(SystemCore& core, const InboundType& type,
-                                      ArrivedMessage& message) {
-  if (Status fresh = core.sender_epochs().Check(message.sender); !fresh.ok()) return fresh;
-  const bool is_alike = message.layouts.empty() || message.layouts == LayoutsOf(*type.entry);
+[[gnu::flatten]] StatusOr<RemoteMessage> DecodeInbound(SystemCore& core, const InboundType& type,
+                                                       ArrivedMessage& message) {
+  if (!message.sender.grain.kind.empty()) {
+    if (Status fresh = core.sender_epochs().Check(message.sender); !fresh.ok()) return fresh;
+  }
+  const bool is_alike =
+      message.layouts.empty() || IsSameText(message.layouts, LayoutsOf(*type.entry));
   if (!is_alike || message.body.starts_with(kLayoutTag)) [[unlikely]] {
     return MakeTranslated(core, type, message);
   }

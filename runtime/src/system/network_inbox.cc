@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "memory/magazine.h"
+#include "quern/runtime/internal/short_text.h"
 #include "scheduler/scheduler.h"
 #include "system/actor_refs.h"
 #include "system/inbound_message.h"
@@ -63,8 +64,8 @@ class SystemInbox final : public NetworkInbox {
  private:
   StatusOr<RemoteMessage> TryToDecode(ArrivedMessage& message) {
     for (const InboundType& type : types_) {
-      if (type.entry != nullptr && type.kind == message.kind &&
-          type.entry->type_name() == message.type_name) {
+      if (type.entry != nullptr && IsSameText(type.kind, message.kind) &&
+          IsSameText(type.entry->type_name(), message.type_name)) {
         return DecodeInbound(core_, type, message);
       }
     }
@@ -84,6 +85,12 @@ class SystemInbox final : public NetworkInbox {
   // Only a path with an id (".17/room") is remembered, because it means the same actor for ever. The
   // cell of one that has stopped refuses messages as it does for a local Ref.
   Cell* Find(std::string_view path) {
+    if (last_ != nullptr && IsSameText(path, last_path_)) return last_;
+    Overwrite(path, &last_path_);
+    return last_ = LookUp(path);
+  }
+
+  [[gnu::noinline]] Cell* LookUp(std::string_view path) {
     uint64_t id = 0;
     if (path.starts_with('.')) std::from_chars(path.data() + 1, path.data() + path.size(), id);
     if (id == 0) return nullptr;
@@ -105,6 +112,8 @@ class SystemInbox final : public NetworkInbox {
   std::array<InboundType, 16> types_;
   size_t types_found_ = 0;
   std::vector<KnownActor> actors_;  // by id; ids are consecutive
+  std::string last_path_;
+  Cell* last_ = nullptr;  // one of `actors_`
 };
 
 }  // namespace

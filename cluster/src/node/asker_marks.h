@@ -1,0 +1,47 @@
+// AskersForOthers() and AskersFromOthers() of actor_address.h, in place.
+
+#ifndef QUERN_CLUSTER_SRC_NODE_ASKER_MARKS_H_
+#define QUERN_CLUSTER_SRC_NODE_ASKER_MARKS_H_
+
+#include <array>
+#include <cstring>
+#include <span>
+#include <string>
+
+#include "quern/cluster/process_id.h"
+
+namespace quern::cluster {
+
+// Half of the process id is enough to tell processes apart, and leaves room for the path.
+using AskerMark = std::array<char, 1 + sizeof(remoting::ProcessId)>;
+
+// The result is valid until the next call on this thread.
+inline const AskerMark& AskerMarkOf(const remoting::ProcessId& process) {
+  constinit thread_local remoting::ProcessId last{};
+  constinit thread_local AskerMark mark{};
+  if (mark[0] == 0 || std::memcmp(&last, &process, sizeof last) != 0) [[unlikely]] {
+    last = process;
+    mark[0] = '#';
+    ToHex(process).copy(&mark[1], mark.size() - 1);
+  }
+  return mark;
+}
+
+inline void MarkAskers(std::span<std::string> askers, const remoting::ProcessId& self) {
+  for (std::string& asker : askers) {
+    // An asker that is marked, as "(reentrant) /room", is part of no cycle.
+    if (asker.starts_with('/')) asker.insert(0, AskerMarkOf(self).data(), sizeof(AskerMark));
+  }
+}
+
+inline void UnmarkAskers(std::span<std::string> askers, const remoting::ProcessId& self) {
+  for (std::string& asker : askers) {
+    if (asker.size() < sizeof(AskerMark)) continue;
+    if (std::memcmp(asker.data(), &AskerMarkOf(self), sizeof(AskerMark)) == 0)
+      asker.erase(0, sizeof(AskerMark));
+  }
+}
+
+}  // namespace quern::cluster
+
+#endif  // QUERN_CLUSTER_SRC_NODE_ASKER_MARKS_H_
