@@ -92,6 +92,7 @@ progress() {
     fi
     count=${BASH_REMATCH[1]} total=${BASH_REMATCH[2]} left=""
     ((count)) || continue
+    ((count > from)) || tenth=0  # Ninja counts again after it has run CMake
     if ((10 * count <= total || from == 0 || count <= from)); then
       from=$count since=$SECONDS
     elif ((5 * count >= total)); then
