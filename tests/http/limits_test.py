@@ -59,7 +59,8 @@ class LimitsTest(NodeTest):
         refused = select.select(clients, [], [], PATIENCE)[0][0]
         self.assertEqual(refused.recv(12), b"HTTP/1.1 429")
         self.assertEqual(node.call("counter/a/Add"), (200, 1))
-        self.assertLess(peak_mib(node) - before, 200)
+        if "libtsan" not in pathlib.Path(f"/proc/{node._process.pid}/maps").read_text():  # its shadow multiplies each byte
+            self.assertLess(peak_mib(node) - before, 200)
 
     def test_a_steady_upload_may_take_long_and_a_stalled_one_gets_408(self):
         node = self.start(http_idle_timeout="1s").serving()

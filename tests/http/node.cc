@@ -184,7 +184,6 @@ int main(int argc, char** argv) {
                           quern::ExposeTopics<bank::Changed>("totals.*"),
                           quern::ExposeTopics<bank::Text>("texts"),
                           quern::ExposeFile("/", "<p>hello")}}};
-  std::unique_ptr<quern::ClusterNode> started;
   const std::string hook = argc > 1 ? argv[1] : "";
   site::AddRoutes(options);
   if (hook == "hook") options.http.authenticate = &bank::ByHeader;
@@ -195,13 +194,13 @@ int main(int argc, char** argv) {
     };
   }
   if (hook == "proxy") site::TrustProxy(options);
-  if (hook == "sessions") site::UseSessions(options, started);
+  if (hook == "sessions") site::UseSessions(options);
   auto node = quern::ClusterNode::Start(options);
   if (!node.ok()) {
     std::cout << "failed: " << node.status() << "\n";
     return 1;
   }
-  started = *std::move(node);
+  const std::unique_ptr<quern::ClusterNode> started = *std::move(node);
   quern::System::CatchSignals();  // one may follow the next line at once
   std::cout << "serving: " << started->http_address() << " " << started->admin_address() << "\n"
             << std::flush;

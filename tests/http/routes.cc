@@ -237,12 +237,11 @@ void TrustProxy(quern::ClusterNodeOptions& options) {
   };
 }
 
-void UseSessions(quern::ClusterNodeOptions& options,
-                 const std::unique_ptr<quern::ClusterNode>& node) {
-  options.http.authenticate = [&node](const quern::HttpCall& call) -> quern::StatusOr<std::string> {
+void UseSessions(quern::ClusterNodeOptions& options) {
+  options.http.authenticate = [](const quern::HttpCall& call) -> quern::StatusOr<std::string> {
     const std::string session = call.Cookie("session");
     if (session.empty()) return absl::UnauthenticatedError("log in first");
-    quern::StatusOr<std::string> user = node->Grain<SessionApi>(session).Ask(WhoIs{});
+    quern::StatusOr<std::string> user = call.system->Grain<SessionApi>(session).Ask(WhoIs{});
     const bool is_own = call.route == "GET /my/todos" || call.route == "POST /logout" ||
                         call.grain.key == user.value_or("");
     if (user.ok() && !is_own) return absl::PermissionDeniedError("this is not yours");

@@ -12,8 +12,7 @@ void AddRoutes(quern::ClusterNodeOptions& options);
 
 // Set the hooks of the manual: one for a proxy that names the user, and one for cookies.
 void TrustProxy(quern::ClusterNodeOptions& options);
-void UseSessions(quern::ClusterNodeOptions& options,
-                 const std::unique_ptr<quern::ClusterNode>& node);
+void UseSessions(quern::ClusterNodeOptions& options);
 
 }  // namespace site
 

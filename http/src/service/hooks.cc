@@ -7,8 +7,9 @@
 
 namespace quern::admin {
 
-Hooks::Hooks(const HttpOptions& options, Logger& logger)
-    : options_(options),
+Hooks::Hooks(System& system, const HttpOptions& options, Logger& logger)
+    : system_(system),
+      options_(options),
       logger_(logger),
       requests_({.name = "quern-http-hook", .threads_max = kHttpHookThreadsMax}),
       rechecks_({.name = "quern-http-hook", .threads_max = kHttpHookThreadsMax}) {}
@@ -27,6 +28,7 @@ StatusOr<std::string> Hooks::Ask(const HttpCall& call) const {
 }
 
 void Hooks::Run(const Route& route, HttpCall call, bool is_recheck, const Done& done) {
+  call.system = &system_;
   auto work = [this, topics = route.topics, call = std::move(call), done]() mutable {
     StatusOr<std::string> caller = topics.empty() ? Ask(call) : std::string();
     for (size_t i = 0; i < topics.size() && caller.ok(); ++i) {

@@ -17,8 +17,8 @@ class Hooks {
  public:
   using Done = std::function<void(StatusOr<std::string> caller)>;
 
-  // Both must outlive it.
-  Hooks(const HttpOptions& options, Logger& logger);
+  // All must outlive it.
+  Hooks(System& system, const HttpOptions& options, Logger& logger);
 
   // Asks the hook, for a stream once per topic, and calls `done` on that thread, or at once if no thread can be
   // started. The caller bounds the number of those that wait. The destructor drops them.
@@ -27,6 +27,7 @@ class Hooks {
  private:
   StatusOr<std::string> Ask(const HttpCall& call) const;
 
+  System& system_;
   const HttpOptions& options_;
   Logger& logger_;
   ThreadPool requests_;

@@ -143,7 +143,7 @@ Status HttpPort::Impl::Start() {
                     if (is_open_) return routes.Handle(std::move(request), std::move(respond));
                     respond(admin::RefusalAnswer(503, "this node is starting: try another one"));
                   });
-  hooks_.emplace(options_, system_.logger());
+  hooks_.emplace(system_, options_, system_.logger());
   for (size_t i = 0; i < threads; ++i) {
     routes_.emplace_back(admin::ServiceRoutes::Port{system_, options_, api_, *budgets_, *hooks_},
                          server_->loop(i));

@@ -19,6 +19,8 @@
 
 namespace quern {
 
+class System;
+
 namespace internal {
 struct ExposedPart;
 }
@@ -48,6 +50,9 @@ struct HttpCall {
   std::string caller = {};
   std::string subject = {};  // of a verified certificate, in RFC 2253: "CN=billing,O=Shop"
   std::string body = {};     // as it was sent; the hook does not get it
+  // The hook asks grains through this. It cannot use the result of ClusterNode::Start(), because the first
+  // requests arrive before that returns. Null for the function of a route, which has its context.
+  System* system = nullptr;
 };
 
 struct HttpOptions {
