@@ -4,6 +4,7 @@
 #include <future>
 #include <memory>
 #include <string>
+#include <thread>
 
 #include <absl/synchronization/notification.h>
 #include <gmock/gmock.h>
@@ -17,6 +18,7 @@
 #include "quern/datacenter/v1/datacenter.pb.h"
 #include "quern/remoting/asio_io.h"
 #include "quern/runtime/actor.h"
+#include "quern/runtime/grain.h"
 #include "quern/runtime/system.h"
 
 namespace quern::datacenter {
@@ -107,6 +109,43 @@ TEST_F(DatacenterSocketsTest, TheStartOfASecondClusterWithTheSameNameFails) {
               HasSubstr("ALREADY_EXISTS: join dublin: another cluster at 127.0.0.1:"));
   ASSERT_TRUE((*first->node)->Leave().ok());
   EXPECT_TRUE(Start("dublin", "eu")->node.ok());
+}
+
+struct MirrorApi : Protocol<int64_t(int64_t)> {
+  static constexpr std::string_view kKind = "mirror";
+};
+struct Reflector : Grain<MirrorApi> {
+  int64_t On(const int64_t& number) { return number; }
+};
+
+TEST_F(DatacenterSocketsTest, GrainsOfEachScopeStartUnderTheirTermWhileTheExecutorIsBusy) {
+  using enum GrainScope;
+  for (const GrainScope scope : {kAutomatic, kDatacenter, kGlobal}) {
+    cluster::EmbeddedControlPlane global(*io_);
+    Site site(*io_, "dublin");
+    ASSERT_TRUE(site.system.Host<Reflector>({.placement = {.scope = scope}}).ok());
+    NodeOptions options;
+    options.cluster.cluster_id = "shop";
+    options.cluster.datacenter = options.cluster.node_id = "dublin";
+    options.cluster.records = options.cluster.leases = &site.plane;
+    options.cluster.logger = &NullLogger();
+    options.global = &global;
+    options.home = [](const GrainId&) { return "dublin"; };
+    const auto node = Node::Start(site.system, options).value();
+    ASSERT_TRUE(site.system.Grain<MirrorApi>("first").Ask(int64_t{1}, 60s).ok());
+
+    Status asked;
+    static_cast<remoting::AsioIo&>(node->cluster().executor()).Run([&] {
+      std::thread([&] {
+        asked = site.system.Grain<MirrorApi>("next").Ask(int64_t{1}, 5s).status();
+      }).join();
+    });
+
+    EXPECT_EQ(asked, absl::OkStatus());
+    for (const ActivationInfo& grain : site.system.network_port().Activations()) {
+      EXPECT_EQ(grain.epoch.home_term, scope == kGlobal ? node->Homes().at(0).term : 0);
+    }
+  }
 }
 
 class GlobalMarkTest : public DatacenterSocketsTest {
