@@ -62,7 +62,7 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
   // As NetworkPort::Activate(). Thread-safe. Within the call, `done` may only report a failure.
   using Activate = std::function<void(const GrainId&, const Epoch&, DirectoryPort::ActivateDone)>;
 
-  // What this member is for a grain.
+  // The part of this member in the placement of a grain.
   enum class Part : uint8_t { kOwner, kHost, kBoth };
 
   struct Record {

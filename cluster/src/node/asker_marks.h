@@ -9,22 +9,26 @@
 #include <string>
 
 #include "quern/cluster/process_id.h"
+#include "quern/runtime/internal/reused_memory.h"
 
 namespace quern::cluster {
 
 // Half of the process id is enough to tell processes apart, and leaves room for the path.
 using AskerMark = std::array<char, 1 + sizeof(remoting::ProcessId)>;
 
-// The result is valid until the next call on this thread.
-inline const AskerMark& AskerMarkOf(const remoting::ProcessId& process) {
-  constinit thread_local remoting::ProcessId last{};
-  constinit thread_local AskerMark mark{};
-  if (mark[0] == 0 || std::memcmp(&last, &process, sizeof last) != 0) [[unlikely]] {
-    last = process;
-    mark[0] = '#';
-    ToHex(process).copy(&mark[1], mark.size() - 1);
+struct LastAskerMark {
+  remoting::ProcessId process{};
+  AskerMark mark{};
+};
+
+inline AskerMark AskerMarkOf(const remoting::ProcessId& process) {
+  const quern::internal::Scratch<LastAskerMark> last;
+  if (last->mark[0] == 0 || std::memcmp(&last->process, &process, sizeof process) != 0)
+      [[unlikely]] {
+    *last = {process, {'#'}};
+    ToHex(process).copy(&last->mark[1], sizeof(AskerMark) - 1);
   }
-  return mark;
+  return last->mark;
 }
 
 inline void MarkAskers(std::span<std::string> askers, const remoting::ProcessId& self) {
@@ -37,7 +41,7 @@ inline void MarkAskers(std::span<std::string> askers, const remoting::ProcessId&
 inline void UnmarkAskers(std::span<std::string> askers, const remoting::ProcessId& self) {
   for (std::string& asker : askers) {
     if (asker.size() < sizeof(AskerMark)) continue;
-    if (std::memcmp(asker.data(), &AskerMarkOf(self), sizeof(AskerMark)) == 0)
+    if (std::memcmp(asker.data(), AskerMarkOf(self).data(), sizeof(AskerMark)) == 0)
       asker.erase(0, sizeof(AskerMark));
   }
 }

@@ -122,13 +122,13 @@ void MessageQueue::Splice(MessageQueue& other) {
 uint64_t MessageQueue::CountTells() {
   uint64_t tells = 0;
   size_t at = at_;
-  size_t whole_at = repeated_at_;
+  size_t whole_offset = repeated_offset_;
   for (const std::string& block : blocks_) {
     while (at < block.size()) {
       const size_t repeat_bytes = RepeatBytesAt(block, at);
-      if (repeat_bytes == 0) whole_at = at;
-      const Record record = RecordAt(block, whole_at);
-      if (IsProgramTell(record.is_ask, {&block[whole_at + sizeof record], record.type_bytes}))
+      if (repeat_bytes == 0) whole_offset = at;
+      const Record record = RecordAt(block, whole_offset);
+      if (IsProgramTell(record.is_ask, {&block[whole_offset + sizeof record], record.type_bytes}))
         ++tells;
       at += repeat_bytes == 0 ? record.bytes() : repeat_bytes;
     }
@@ -140,9 +140,9 @@ uint64_t MessageQueue::CountTells() {
 QueuedMessage MessageQueue::Front() {
   const std::string& block = blocks_.front();
   const size_t repeat_bytes = RepeatBytesAt(block, at_);
-  if (repeat_bytes == 0) repeated_at_ = at_;
-  const Record record = RecordAt(block, repeated_at_);
-  const char* const type = block.data() + repeated_at_ + sizeof record;
+  if (repeat_bytes == 0) repeated_offset_ = at_;
+  const Record record = RecordAt(block, repeated_offset_);
+  const char* const type = block.data() + repeated_offset_ + sizeof record;
   const char* const fields = type + record.type_bytes;
   const std::string_view body =
       repeat_bytes == 0 ? std::string_view(fields + record.fields_bytes, record.body_bytes)

@@ -75,9 +75,9 @@ class MessageQueue {
   BufferPool* buffers_;
   Fifo<std::string> blocks_;
   Fifo<std::string> large_;
-  size_t at_ = 0;           // in the first block
-  size_t repeated_at_ = 0;  // of the last whole message before that
-  uint64_t last_run_ = 0;   // of the last message, if that can be repeated
+  size_t at_ = 0;               // in the first block
+  size_t repeated_offset_ = 0;  // of the last whole message before that
+  uint64_t last_run_ = 0;       // of the last message, if that can be repeated
   const std::string* last_layouts_ = nullptr;
   size_t spliced_bytes_ = 0;  // about what the last Splice() has taken from this queue
   size_t size_ = 0;
