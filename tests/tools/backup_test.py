@@ -1,6 +1,7 @@
 """quern backup, restore and migrate, with real servers and the nodes of bank_node.cc."""
 
 import contextlib
+import functools
 import gzip
 import json
 import os
@@ -59,10 +60,14 @@ class Servers:
     """Starts each server on loopback when a test first needs it."""
 
     def __init__(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="quern-backup-"))
-        self.folder.chmod(0o755)
         self.processes = []
         self.urls = {}
+
+    @functools.cached_property
+    def folder(self):
+        folder = pathlib.Path(tempfile.mkdtemp(prefix="quern-backup-"))
+        folder.chmod(0o755)
+        return folder
 
     def start(self, name, command, is_ready, **options):
         with open(self.folder / f"{name}.log", "w", encoding="utf-8") as log:
