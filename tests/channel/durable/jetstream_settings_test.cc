@@ -67,6 +67,24 @@ TEST_F(JetStreamSettingsTest, AStreamThatWouldLoseRecordsIsRefused) {
   }
 }
 
+TEST_F(JetStreamSettingsTest, AStreamThatForgetsIdsEarlyIsRefused) {
+  for (const char* kind : {"jobs", "log"}) {
+    Add(kind, R"("duplicate_window":1000000000)");
+
+    EXPECT_THAT(UseAll(), StatusIs(Code::kFailedPrecondition, HasSubstr("set the window to 2m")));
+  }
+}
+
+TEST_F(JetStreamSettingsTest, AQueueWhoseConsumerWouldExpireIsRefused) {
+  Add("jobs", R"("consumer_limits":{"inactive_threshold":60000000000})");
+  const boost::json::object info = operator_.Ask("STREAM.INFO." + layout_.Jobs(queue_).name);
+  if (!info.at("config").as_object().contains("consumer_limits")) {
+    GTEST_SKIP() << "this setting needs nats-server 2.10";
+  }
+
+  EXPECT_THAT(UseAll(), StatusIs(Code::kFailedPrecondition, HasSubstr("inactive threshold")));
+}
+
 TEST_F(JetStreamSettingsTest, AQueueMayHaveMaxBytesOnlyIfTheServerKeepsItsJobs) {
   Add("jobs", R"("max_bytes":100000)");
 
@@ -81,6 +99,7 @@ TEST_F(JetStreamSettingsTest, AnOperatorMayEditLimitsThatLoseNothing) {
   const Strings cases[] = {{"jobs", R"("max_msgs":5)"},
                            {"dead", R"("max_msgs":-1,"discard":"old")"},
                            {"log", R"("max_bytes":100000,"max_age":3600000000000)"},
+                           {"log", R"("max_age":9000000000,"duplicate_window":9000000000)"},
                            {"positions", R"("max_msgs_per_subject":5)"}};
   for (const Strings& one : cases) {
     Add(one[0], one[1]);

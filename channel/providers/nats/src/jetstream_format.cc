@@ -241,7 +241,8 @@ bool IsStreamOf(std::string_view cluster, std::string_view stream) {
 
 Resource Layout::Jobs(const QueueSpec& queue) const {
   Resource stream =
-      Stream(Name("jobs", queue.name), replicas_, {.work_queue = true},
+      Stream(Name("jobs", queue.name), replicas_,
+             {.work_queue = true, .ids_for = durable_limits::kDuplicateWindow},
              {{"description", std::string(kQueueDescription) + absl::Base64Escape(queue.type)},
               {"retention", "workqueue"},
               {"max_msgs", Count(queue.jobs_max)},
@@ -313,7 +314,8 @@ bool NeedsDescription(std::string_view queue) {
 
 Resource Layout::Records(const LogSpec& log) const {
   return Stream(
-      Name("log", log.name), replicas_, {.expires = true, .drops_oldest = true},
+      Name("log", log.name), replicas_,
+      {.expires = true, .drops_oldest = true, .ids_for = durable_limits::kDuplicateWindow},
       {{"max_msgs", Count(log.records_max)},
        {"max_age", log.retention == Duration::max() ? 0 : log.retention.count()},
        {"duplicate_window", std::min(log.retention, durable_limits::kDuplicateWindow).count()}});

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <optional>
 
+#include <absl/time/time.h>
+
 #include "json_fields.h"
 
 namespace quern::cluster {
@@ -78,6 +80,24 @@ std::string LimitFault(const json::object& config, const StreamUse& use) {
   return {};
 }
 
+// Returns a setting with which a record would be stored or run too often, with its remedy, or nothing.
+std::string RepeatFault(const json::object& config, const StreamUse& use) {
+  // The server allows no window above the max age (server/stream.go, checkStreamCfg).
+  const Duration age(NumberOf(config, "max_age"));
+  const Duration needed = age > Duration::zero() ? std::min(age, use.ids_for) : use.ids_for;
+  if (Duration(NumberOf(config, "duplicate_window")) < needed) {
+    return "has a short duplicate window, so a retry could be stored twice: set the window to " +
+           absl::FormatDuration(absl::FromChrono(needed));
+  }
+  // Each consumer inherits this limit (server/consumer.go, setConsumerConfigDefaults).
+  const json::object* const consumers = ObjectOf(config, "consumer_limits");
+  if (use.work_queue && consumers != nullptr && NumberOf(*consumers, "inactive_threshold") > 0) {
+    return "has an inactive threshold for consumers, so the server would forget how often each job "
+           "has run: set that threshold to 0";
+  }
+  return {};
+}
+
 }  // namespace
 
 Status CheckStreamSettings(const std::string& stream, std::string_view config,
@@ -94,6 +114,7 @@ Status CheckStreamSettings(const std::string& stream, std::string_view config,
   }
   std::string fault = RoutingFault(*settings, use);
   if (fault.empty()) fault = LimitFault(*settings, use);
+  if (fault.empty()) fault = RepeatFault(*settings, use);
   if (fault.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError("stream " + stream + " " + fault + " (nats stream edit)");
 }

@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
 
 namespace quern::cluster {
@@ -22,6 +23,7 @@ struct StreamUse {
   bool keyed = false;         // a record replaces the previous one of its subject
   bool expires = false;       // old records may go
   bool drops_oldest = false;  // a full stream may make room
+  Duration ids_for = {};      // it has to drop a repeated id for this long, or for its max age
 };
 
 // Returns OK if a stream with this configuration keeps its records for `use`.
