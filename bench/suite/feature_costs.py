@@ -9,7 +9,6 @@ import functools
 import catalog
 import instructions
 import systems
-from console import progress
 from results import Results
 from row import Figure, Row, Table, of
 
@@ -23,7 +22,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def measure(arguments: argparse.Namespace, results: Results) -> None:
     @functools.cache
     def count(workload: str) -> Figure:
-        progress(workload)
         return of([METHOD.per_message(arguments.build / "bench" / systems.LOCAL.quern, workload)])
 
     rows = [Row(pair.title, "instructions", count(pair.workload), pair.target, pair.against, count(pair.plain)) for pair in catalog.FEATURES]

@@ -6,9 +6,12 @@ import platform
 import subprocess
 
 # These files change no figure, so tables that are committed one by one still state the same commit.
-NOT_MEASURED = ("*.md", "docs", "tests", "bench/suite/causes.toml", "bench/suite/earlier.toml", ".*", "deploy", "python", "tools/docs", "tools/lint")
+NOT_MEASURED = ("*.md", "docs", "tests", "bench/suite/causes.toml", "bench/suite/earlier.toml", ".*", "deploy", "python", "tools/docs", "tools/lint",
+                "cmake/asan", "cmake/tsan*", "*/fuzz/*",
+                *(f"tools/drivers/{name}.sh" for name in ("clean", "dashboard", "docs", "faults", "fuzz", "lint", "package", "sanitize", "sim")))
 # `cluster` and `admin` measure these programs.
-MEASURED_TESTS = ("tests/integration/*.cc", "tests/integration/*.h", "tests/admin/node.cc")
+MEASURED_TESTS = ("tests/integration/*.cc", "tests/integration/*.h", "tests/admin/node.cc",
+                  *(f":!tests/integration/{name}.cc" for name in ("*_node", "postgres_pair", "store_tool")))
 _PATHSPECS = (tuple(f":!{path}" for path in NOT_MEASURED), MEASURED_TESTS)  # two, because git lets an exclusion win
 
 

@@ -11,6 +11,7 @@ import tempfile
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from console import say
 from results import Failed, Results
 
 LIMIT_SECONDS = 300  # per run
@@ -76,6 +77,7 @@ def _summaries(paths: Iterable[pathlib.Path]) -> list[int]:
 
 
 def _run(workload: str, command: list[str], commands: str = "", variables: dict[str, str] | None = None) -> str:
+    say(f"    {workload} runs under valgrind, for at most {LIMIT_SECONDS} s")
     environment = {**os.environ, "SSL_CERT_FILE": os.devnull}  # libnats would read all CAs, which takes a minute under valgrind
     try:
         child = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,

@@ -24,6 +24,7 @@ import compare
 import figures
 import fingerprint
 import page
+import programs
 import publication
 import results as results_module
 import tables
@@ -35,6 +36,7 @@ from results import Failed, Results, WrongUsage
 from row import MISSED
 
 SKIPPED = 77  # the exit code of a benchmark that cannot run on this machine
+STOP_SECONDS = 60  # for a step to end its own children
 
 
 def common_options() -> argparse.ArgumentParser:
@@ -80,18 +82,19 @@ def words_of(step: Step, common: argparse.Namespace) -> list[str]:
     return [group.name, *part.arguments(common.quick or common.short)]
 
 
-def run_step(step: Step, words: list[str], common: argparse.Namespace) -> int:
+def run_step(step: Step, words: list[str], common: argparse.Namespace, has_deadline: bool) -> int:
     """Runs a step in a process of its own, because some groups leave the machine's network."""
     _, part = step
     flags = [f"--{name}" for name in ("quick", "short", "write", "json") if getattr(common, name)]
     command = [sys.executable, "-B", __file__, *words_of(step, common), *words, *flags, "--out", common.out / part.folder, "--build", common.build]
     with subprocess.Popen(command) as child:
         try:
-            return child.wait()
-        except KeyboardInterrupt:
-            child.terminate()  # it ends its own children
-            child.wait()
-            raise
+            return child.wait(60 * part.minutes_max if has_deadline else None)
+        except subprocess.TimeoutExpired:
+            say(f"FAILED  the benchmark has not ended within {part.minutes_max} minutes")
+            return 1
+        finally:
+            programs.stop(child, STOP_SECONDS)
 
 
 def run_apart(steps: list[Step], words: list[str], common: argparse.Namespace, commit: str = "") -> int:
@@ -102,8 +105,8 @@ def run_apart(steps: list[Step], words: list[str], common: argparse.Namespace, c
         if commit and (fingerprint.measured_commit(ROOT) != commit or fingerprint.has_changes(ROOT)):
             failed.append(f"{name} and all later ones, because measured files have changed since the build")
             break
-        say(f"\n==> {name} ({number} of {len(steps)})")
-        if run_step(step, words, common) not in (0, SKIPPED):
+        say(f"\n==> {name} ({number} of {len(steps)}, at {time.strftime('%H:%M')})")
+        if run_step(step, words, common, bool(commit)) not in (0, SKIPPED):
             failed.append(name)
     if commit:
         report_stale(list(GROUPS.values()))

@@ -7,7 +7,6 @@ from typing import Any
 
 import instructions
 import systems
-from console import progress
 from results import Results
 from row import Row, Table, at_most, of
 
@@ -34,7 +33,6 @@ def measure(arguments: argparse.Namespace, results: Results) -> None:
     baseline, compiler = tomllib.loads(BASELINE.read_text()), instructions.compiler_of(results)
     workers, rows = baseline["workers"], []
     for workload in ROWS:
-        progress(workload)
         method = instructions.Method(tuple(baseline["workloads"][workload]["sizes"]), workers, TOOL, OPTIONS, processes=2, warm_up_share=0.1)
         counts = [method.per_message(arguments.build / "bench" / systems.REMOTE.quern, workload) for _ in range(arguments.runs)]
         rows.append(row_of(workload, counts, compiler, baseline))

@@ -11,6 +11,15 @@ from results import Failed, WrongUsage
 from row import Figure
 
 
+def stop(child: subprocess.Popen[Any], seconds: float = 10) -> None:
+    """Lets a process shut down gracefully, and kills it after `seconds`."""
+    child.terminate()
+    try:
+        child.wait(seconds)
+    except subprocess.TimeoutExpired:
+        child.kill()
+
+
 def read_lines(command: Sequence[str | os.PathLike[str]], good_codes: Sequence[int] = (0,)) -> list[dict[str, Any]]:
     name = os.path.basename(command[0])
     try:
@@ -25,10 +34,10 @@ def read_lines(command: Sequence[str | os.PathLike[str]], good_codes: Sequence[i
                     lines.append(json.loads(text))
                     progress(f"{len(lines)} runs so far")
         except ValueError as error:
-            child.terminate()
+            stop(child)
             raise Failed(f"{name} has printed a damaged result: {error}") from error
         except KeyboardInterrupt:
-            child.terminate()
+            stop(child)
             raise
     if child.returncode == 2:
         raise WrongUsage(f"{name} refuses these arguments")

@@ -17,6 +17,7 @@ class Part:
     titles: str = ""  # a pattern for the beginning of the titles of its tables
     length: str = ""  # further words, which --quick and --short replace
     folder: str = ""  # below --out, so that the parts of a group keep their files
+    minutes_max: int = 45  # then `all --write` takes it for hung
 
     def arguments(self, is_shortened: bool) -> list[str]:
         return f"{self.words} {'' if is_shortened else self.length}".split()
@@ -26,7 +27,13 @@ Step = tuple[Group, Part]
 
 # Any other group is published with its defaults.
 PARTS = {
-    **dict.fromkeys(("local", "remote", "members", "delivery"), (Part(length="--short"),)),
+    # These --seconds are upper bounds, which leave time for five valid runs beside all peers.
+    "local": (Part(length="--short --seconds 3600", minutes_max=90),),
+    "remote": (Part(length="--short --seconds 1500"),),
+    "members": (Part(length="--short --seconds 600"),),
+    "delivery": (Part(length="--short"),),
+    "http": (Part("--part asks --part streams", "Targets"), Part("--part counters", "Durable counters", folder="counters"),
+             Part("--part workflows", "Workflows", folder="workflows")),
     "saves": (Part("", "Targets|Quern and"), Part("large", "Ten million", folder="large")),
     "service": (Part("checkout --store postgres --nodes 1 --caller cpp", "Checkout on PostgreSQL, one node, from C"),
                 Part("map large --store postgres", "A StoredMap on PostgreSQL|A large state", folder="map"),

@@ -102,7 +102,7 @@ def run_plan(workloads: list, seconds: float, arguments: argparse.Namespace, res
     say(f"==> at most {figures.duration(seconds)}")
     is_whole = results.divide == 1
     plan = schedule.Plan(workloads, seconds, rounds=catalog.QUICK_ROUNDS if arguments.quick else catalog.ROUNDS,
-                         rounds_of=catalog.ROUNDS_OF if is_whole else {}, spare=catalog.SPARE_ATTEMPTS if is_whole else 1, divide=results.divide)
+                         rounds_of=catalog.ROUNDS_OF if is_whole else {}, spare=1 if arguments.quick else catalog.SPARE_ATTEMPTS, divide=results.divide)
     results.runs = schedule.Schedule(plan, runner, say, progress, schedule.Quiet(patience=arguments.patience)).run()
 
 

@@ -76,6 +76,15 @@ class CommandTest(Folder):
         self.assertFalse((self.folder / "out/topics.json").exists())
         self.assertEqual(list(self.verdicts("channels").values()), ["met"])
 
+    def test_a_step_is_stopped_at_its_deadline(self) -> None:
+        self.program("bench/topics/quern_topic_bench", "exec sleep 60", "/bin/sh")
+        common = main.common_options().parse_args(["--build", str(self.folder), "--out", str(self.folder / "out")])
+
+        with contextlib.redirect_stderr(io.StringIO()) as output:
+            code = main.run_step((GROUPS["topics"], publication.Part(minutes_max=0)), [], common, True)
+
+        self.assertEqual((code, output.getvalue()), (1, "FAILED  the benchmark has not ended within 0 minutes\n"))
+
     def test_a_miss_in_virtual_time_is_exit_code_1(self):
         for value, code in ((2, 0), (3, 1), (None, 1)):
             self.fake("bench/gossip/quern_gossip_sim", {"row": "join", "members": 5, "what": "s", "runs": 1, "value": value, "limit": 2}, code=code)
@@ -115,15 +124,15 @@ class CommandTest(Folder):
         self.fake_valgrind("")
         self.assertIn("FAILED  features-tell", self.bench("feature-costs").stderr)
 
-    def test_a_layout_is_judged_by_the_instructions_between_the_first_and_the_last_pair(self) -> None:
+    def test_a_layout_is_judged_by_the_lowest_counts_between_the_first_and_the_last_pair(self) -> None:
         self.enterContext(mock.patch.dict(os.environ, PATH=f"{self.folder / 'tools'}:{os.environ['PATH']}"))
         self.program("tools/valgrind", """
-            for count in 9 9 9 100 104 104 100 100 104 104 100 9; do n=$((n + 1)); echo "summary: ${count}000" > "${2#*=}.$n"; done
+            for count in 9 9 9 130 140 150 120 100 104 104 100 100 104 104 100 100 104 104 110 9; do n=$((n + 1)); echo "summary: ${count}000" > "${2#*=}.$n"; done
             echo "summary: 9" > "${2#*=}"
         """, "/bin/sh")
 
-        self.assertRegex(self.bench("layouts", "4", "2000").stderr, r"52 instructions \(52 to 52, 4 runs\).* 1.04 x .* missed")
-        self.assertRegex(self.bench("layouts", "5").stderr, "FAILED .* 12 calls of .* not 14")
+        self.assertRegex(self.bench("layouts", "2", "2000").stderr, r"52 instructions \(52 to 52, 2 runs\).* 1.04 x .* missed")
+        self.assertRegex(self.bench("layouts", "5").stderr, "FAILED .* 20 calls of .* not 44")
 
 
 class SavesTest(unittest.TestCase):
@@ -178,13 +187,14 @@ class PublicationTest(Folder):
         written.publish(self.folder, GROUPS[name], results_of({}, machine=machine, quick=quick, tables=[Table("T", "", [Row("a", "s", figure)])]))
 
     def test_only_measured_files_change_the_commit(self) -> None:
-        others = ("README.md", "docs/images/a.svg", "bench/suite/causes.toml", "tests/a_test.cc", ".ci/run")
+        others = ("README.md", "docs/images/a.svg", "bench/suite/causes.toml", "tests/a_test.cc", ".ci/run",
+                  "cmake/tsan/a.h", "cmake/tsan_absl.cmake", "http/fuzz/a.cc", "tools/drivers/sanitize.sh", "tests/integration/lock_node.cc")
         self.commit(*others)
         for path in others:
             self.program(path, "changed")
 
         self.assertEqual((fingerprint.measured_commit(self.folder), fingerprint.has_changes(self.folder)), (self.first, False))
-        for path in ("tests/admin/node.cc", "bench/suite/row.py"):
+        for path in ("tests/admin/node.cc", "tests/integration/node.cc", "bench/suite/row.py"):
             self.assertEqual(self.commit(path), fingerprint.measured_commit(self.folder))
 
     def test_a_second_sitting_measures_only_what_has_failed(self) -> None:
