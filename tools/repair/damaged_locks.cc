@@ -1,11 +1,10 @@
 // A holder does not read the record of its lock again, so no wait makes it safe to delete a damaged one. It is
 // replaced by one in which each process is presumed to hold the lock (docs/internals/locks.md).
 
-#include <absl/strings/escaping.h>
-
 #include "coordination/lock_rules.h"
 #include "quern/cluster/internal/record_classes.h"
 #include "quern/cluster/keys.h"
+#include "quern/runtime/internal/hex.h"
 #include "tools/repair/damage.h"
 #include "view/view_record.h"
 
@@ -48,7 +47,7 @@ Status PresumeSessions(const ExaminedPlane& in, const cluster::KeySpace& keys, L
     cluster::v1::LockSession session;
     const StatusOr<std::string> process = keys.IdOf("lock_session", record.key);
     if (!process.ok() || !session.ParseFromString(record.value) || session.ended()) continue;
-    Presume(absl::HexStringToBytes(*process), session.number(), session.address(), lock);
+    Presume(quern::internal::BytesOfHex(*process), session.number(), session.address(), lock);
   }
   return absl::OkStatus();
 }

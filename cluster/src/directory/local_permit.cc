@@ -46,7 +46,8 @@ LocalPermit::LocalPermit(const DirectoryCore& core, std::vector<bool> partitions
     PlacementRule rule(core, kind);
     if (rule.chooser != nullptr || rule.candidates.empty()) continue;
     const bool is_local = rule.strategy == PlacementStrategy::kLocal;
-    if (is_local && std::ranges::count(rule.candidates, self_) > 0) rule.candidates = {self_};
+    if (is_local && std::ranges::count(rule.candidates, self_) > 0)
+      rule.candidates.assign(1, self_);
     if (is_local || rule.strategy == PlacementStrategy::kHash || rule.candidates.size() == 1) {
       hosts_.emplace(kind, std::move(rule.candidates));
     }

@@ -6,6 +6,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "grain/store_call.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/internal/cause.h"
 
 namespace quern::internal {
@@ -44,6 +45,7 @@ RecordWrite::RecordWrite(Activation& activation, const StateClaim& claim, StateS
     for (const auto& mark : snapshot->marks) marks_bytes_ += mark.first.size() + kEncodedMarkBytes;
     store.Save(claim, std::move(*snapshot), timeout, std::move(done));
   };
+  QUERN_CHECK(!call_.has_value());  // g++ 14 warns of the destructor otherwise
   call_.emplace(activation, timeout, start, joins);
 }
 

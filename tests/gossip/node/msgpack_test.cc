@@ -5,10 +5,10 @@
 #include <map>
 #include <set>
 
-#include <absl/strings/escaping.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "quern/runtime/internal/hex.h"
 #include "quern/testing/status_matchers.h"
 
 namespace quern::gossip {
@@ -55,7 +55,7 @@ std::string Packed(const M& value) {
   return bytes;
 }
 
-std::string FromHex(const char* hex) { return absl::HexStringToBytes(hex); }
+std::string FromHex(const char* hex) { return quern::internal::BytesOfHex(hex); }
 
 auto IsRefusedAs(const char* why) { return StatusIs(absl::StatusCode::kDataLoss, HasSubstr(why)); }
 

@@ -189,8 +189,10 @@ struct Compound<T> : CompoundOf<kUnlessExtended<T, SchemaKind::kOptional>, typen
     };
     schema.renew = [](void* value, size_t count) -> void* {
       T& optional = *static_cast<T*>(value);
-      optional.reset();
-      if (count == 0) return nullptr;
+      if (count == 0) {
+        optional.reset();
+        return nullptr;
+      }
       optional.emplace();  // that of Boost returns nothing
       return std::addressof(*optional);
     };
