@@ -46,6 +46,20 @@ struct Script : Workflow<ScriptApi> {
   Lines lines;
 };
 
+struct PurseApi : Protocol<int(Book)> {
+  static constexpr std::string_view kKind = "purse";
+};
+// The parameters make the releases of a program.
+template <typename Cents, uint32_t kVersion = 1>
+struct Purse : Grain<PurseApi> {
+  struct Content {
+    Cents cents = 0;
+  };
+  StatusOr<int> On(const Book&) { return content.SaveThen(static_cast<int>(++content->cents)); }
+
+  State<Content> content{this, kVersion};
+};
+
 class WorkflowTest : public ::testing::TestWithParam<bool> {
  protected:
   WorkflowTest() { Open({}); }
@@ -59,7 +73,7 @@ class WorkflowTest : public ::testing::TestWithParam<bool> {
       node.kinds = {
           FetchWith({.stub = [this](const FetchRequest& request) { return serve_(request); }}),
           WorkflowKind<Script>({.version = version_}, &lines_),
-          KindOf<Account>({.transactional = true}), SchedulesKind()};
+          KindOf<Account>({.transactional = true}), purse_, SchedulesKind()};
     };
     cluster_.reset();
     cluster_ = std::make_unique<testing::TestCluster>(testing::TestClusterOptions{
@@ -107,6 +121,7 @@ class WorkflowTest : public ::testing::TestWithParam<bool> {
   std::string ran_;
   std::multiset<std::string> keys_;
   uint32_t version_ = 1;
+  HostedKind purse_ = KindOf<Purse<int, 2>>({.transactional = true});
   Lines lines_;
   std::function<FetchResponse(const FetchRequest&)> serve_;
   std::unique_ptr<testing::TestCluster> cluster_;
@@ -280,6 +295,37 @@ TEST_P(WorkflowTest, AHandlerThatThrowsInItsTransactionStallsIt) {
   EXPECT_EQ(Info().phase, WorkflowPhase::kStalled);
   cluster_->RunFor(3min);
   EXPECT_EQ(Info().phase, WorkflowPhase::kStalled) << "a stall is no attempt";
+}
+
+TEST_P(WorkflowTest, AReleaseThatCannotReadAGrainStallsItUntilARollback) {
+  const auto good = purse_;
+  const auto deploy = [this](const auto& kind) {
+    purse_ = kind;
+    Restart();
+    cluster_->RunFor(2min);
+  };
+  for (const auto& bad : {KindOf<Purse<double, 2>>({.transactional = true}),
+                          KindOf<Purse<int, 1>>({.transactional = true})}) {
+    for (const bool transacts : {true, false}) {
+      Open({});
+      ASSERT_THAT(cluster_->system(0).Grain<PurseApi>("p").Ask(Book{}), IsOkAndHolds(1));
+      deploy(bad);
+
+      Start([transacts](int, Flow& flow) -> Text {
+        const auto purse = flow.Grain<PurseApi>("p");
+        const auto in_transaction = [&](Transaction& tx) { return tx.Ask(purse, Book{}); };
+        const auto alone = [&](const Attempt&) { return purse.Ask(Book{}); };
+        const auto cents =
+            transacts ? flow.Transact("pay", {purse}, in_transaction) : flow.Step("pay", alone);
+        return cents.ok() ? Text(std::to_string(*cents)) : cents.status();
+      });
+      cluster_->RunFor(3min);
+      EXPECT_EQ(Info().phase, WorkflowPhase::kStalled) << Info().error;
+      deploy(good);
+
+      EXPECT_THAT(Ask(AwaitResult{}), IsOkAndHolds("2"));
+    }
+  }
 }
 
 TEST_P(WorkflowTest, ACancellationReachesAParallelStepThatFailsAfterAnotherHasEnded) {

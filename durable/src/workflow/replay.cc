@@ -8,6 +8,7 @@
 
 #include "quern/runtime/fiber_group.h"
 #include "quern/runtime/header_scope.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/internal/system_access.h"
@@ -22,6 +23,12 @@ constexpr char kUnstorablePayload[] = "quern.unstorable";
 constexpr int kCallsPerUnwinding = 1000;
 
 struct Unwinding {};
+
+// Returns true if a program could not read a state or a request. A rollback or a repair can change that.
+bool IsUnreadable(const Status& status) {
+  return absl::IsDataLoss(status) ||
+         internal::HasCause(status, internal::ErrorCause::kReceiverTooOld);
+}
 
 }  // namespace
 
@@ -123,6 +130,8 @@ void Replay::Try(uint32_t position, const StepPolicy& policy,
   --open_steps_;
   if (!result.has_value() || leaves_ != 0) return;
   const Status status = result->status();
+  if (IsUnreadable(status))
+    return Stall(absl::StrCat("the step \"", step.name, "\": ", status.message()));
   if (step.sort == Sort::kTransaction && !status.ok() && end_.has_value()) return;  // a stall
   Note note = NoteOf(position, *std::move(result));
   if (step.sort == Sort::kTransaction && status.ok()) {

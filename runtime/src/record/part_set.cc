@@ -6,10 +6,15 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
 
+#include "quern/runtime/internal/cause.h"
 #include "record/record.h"
 
 namespace quern::internal {
 namespace {
+
+Status NeedsNewerProgram(const std::string& why) {
+  return WithCause(absl::FailedPreconditionError(why), ErrorCause::kReceiverTooOld);
+}
 
 constexpr size_t kMemberNameBytesMax = 64 + kMapPartPrefix.size();
 static_assert(kMemberNameBytesMax <= kPartNameBytesMax);
@@ -54,15 +59,15 @@ Status PartSet::Load() {
   if (!content.replies.empty() || content.parts.contains(kRepliesPart)) replies();
   if (content.parts.contains(kSendersPart)) senders();
   if (content.outbox.has_value() && !Has(kOutboxPart)) {
-    return absl::FailedPreconditionError(
+    return NeedsNewerProgram(
         "its state was saved by a StateWithOutbox, and this program has a State without an Outbox: "
         "host the grain where the newer program runs; the stored record is unchanged");
   }
   for (const auto& [name, part] : content.parts) {
     if (!Has(name)) {
-      return absl::FailedPreconditionError("its record has " + DescribePart(name) +
-                                           ", which its class lacks: only a program with that "
-                                           "member can open it; the stored record is unchanged");
+      return NeedsNewerProgram("its record has " + DescribePart(name) +
+                               ", which its class lacks: only a program with that "
+                               "member can open it; the stored record is unchanged");
     }
     if (part.has_rows && !record_.image().keeps_rows()) {
       return absl::FailedPreconditionError(

@@ -40,9 +40,10 @@ Status RecordValue::Check() const {
   }
   const StoredValue& stored = record_.image().content().value;
   if (!stored.has_bytes() || stored.version <= version_) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
+  const Status refusal = absl::FailedPreconditionError(absl::StrCat(
       "its state has schema version ", stored.version, " and this program supports up to ",
       version_, ": host the grain where the newer program runs; the stored record is unchanged"));
+  return WithCause(refusal, ErrorCause::kReceiverTooOld);
 }
 
 Status RecordValue::Decode(const StoredValue& stored) {
