@@ -110,10 +110,10 @@ Status AddTextFields(const internal::JsonShape& shape, TextFields fields, JsonTr
 // Protobuf takes numbers in quotes, but no bools (https://protobuf.dev/programming-guides/json/).
 StatusOr<std::string> JsonOfTextFields(const google::protobuf::Descriptor& message,
                                        TextFields fields) {
-  using Field = google::protobuf::FieldDescriptor;
+  using FieldType = google::protobuf::FieldDescriptor;
   std::string json = "{";
   for (auto& [name, texts] : GroupByName(fields)) {
-    const Field* field = message.FindFieldByName(name);
+    const FieldType* field = message.FindFieldByName(name);
     if (field == nullptr) field = message.FindFieldByCamelcaseName(name);
     if (Status valid = CheckUtf8(name, texts); field != nullptr && !valid.ok()) return valid;
     const bool is_list = field != nullptr && field->is_repeated();
@@ -127,7 +127,7 @@ StatusOr<std::string> JsonOfTextFields(const google::protobuf::Descriptor& messa
     for (std::string& text : texts) {
       if (&text != texts.data()) json += ',';
       const bool is_bool =
-          field != nullptr && field->type() == Field::TYPE_BOOL && NormalizeBool(text);
+          field != nullptr && field->type() == FieldType::TYPE_BOOL && NormalizeBool(text);
       is_bool ? static_cast<void>(json += text) : internal::AppendQuoted(text, &json);
     }
     if (is_list) json += ']';
