@@ -353,7 +353,9 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() {
   if (!options_.data.empty() && url_.kind != ControlPlaneUrl::Kind::kEmbedded) {
     options.cluster.exit_lock_folder = options_.data + "/processes";
   }
-  if (!options_.state_store.empty()) {  // no version below that level can be a member
+  const bool is_one_process = url_.kind == ControlPlaneUrl::Kind::kEmbedded && global_ == nullptr;
+  // No version below that level can be a member.
+  if (is_one_process || !options_.state_store.empty()) {
     options.final_level = options.cluster.final_level =
         std::max<uint32_t>(options.final_level, cluster::kRetirementLevel);
   }

@@ -1,6 +1,7 @@
 // A single node on SQLite, whose embedded control plane begins empty at each start.
 
 #include <gtest/gtest.h>
+#include <sqlite3.h>
 
 #include <atomic>
 #include <filesystem>
@@ -40,6 +41,20 @@ struct Ticker : Grain<TickerApi> {
   void On(const Ping&) {}
 };
 
+struct Add {
+  int amount = 0;  // 0 only reads
+};
+struct SumApi : Protocol<int(Add)> {
+  static constexpr std::string_view kKind = "sum";
+};
+struct Sum : Grain<SumApi> {
+  StatusOr<int> On(const Add& add) {
+    return add.amount == 0 ? *sum : sum.SaveThen(*sum += add.amount);
+  }
+
+  State<int> sum{this};
+};
+
 class EmbeddedRestartTest : public ::testing::Test {
  protected:
   void SetUp() override { ASSERT_NE(mkdtemp(folder_.data()), nullptr); }
@@ -54,7 +69,7 @@ class EmbeddedRestartTest : public ::testing::Test {
     node_ = ClusterNode::Start(
                 {.cluster = "restart",
                  .data = folder_ + data,
-                 .kinds = {NamedKindOf<Poller>(),
+                 .kinds = {NamedKindOf<Poller>(), KindOf<Sum>(),
                            KindOf<Ticker>({.placement = {.relocation = Relocation::kEager}})},
                  .log = LogLevel::kWarn,
                  .admin = {.local_socket = false}})
@@ -84,6 +99,26 @@ TEST_F(EmbeddedRestartTest, SingletonsAndEagerGrainsStartWithoutACallEvenFromACo
     EXPECT_TRUE(starts_->singleton.WaitForNotificationWithTimeout(absl::Seconds(20))) << data;
     ASSERT_TRUE(starts_->grain.WaitForNotificationWithTimeout(absl::Seconds(20))) << data;
   }
+}
+
+TEST_F(EmbeddedRestartTest, AGrainThatWasOnlyReadLeavesNoRecord) {
+  for (int start = 1; start <= 3; ++start) {
+    System& system = Restart("/data");
+    ASSERT_EQ(system.Grain<SumApi>("saved").Ask(Add{1}).value(), start);
+    ASSERT_EQ(system.Grain<SumApi>(std::to_string(start)).Ask(Add{}).value(), 0);
+  }
+  node_.reset();
+
+  sqlite3* file = nullptr;
+  ASSERT_EQ(sqlite3_open((folder_ + "/data/state.db").c_str(), &file), SQLITE_OK);
+  std::string keys;
+  const auto append = [](void* text, int, char** values, char**) {
+    *static_cast<std::string*>(text) += values[0];
+    return 0;
+  };
+  sqlite3_exec(file, "SELECT key FROM grain_state WHERE kind = 'sum'", append, &keys, nullptr);
+  sqlite3_close(file);
+  EXPECT_EQ(keys, "saved");
 }
 
 TEST_F(EmbeddedRestartTest, FencingTokensRiseAtEachStart) {
