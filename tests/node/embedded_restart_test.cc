@@ -13,6 +13,7 @@
 #include "quern/locks.h"
 #include "quern/named_actors.h"
 #include "quern/runtime/sqlite_state_store.h"
+#include "quern/runtime/state.h"
 #include "quern/runtime/state_transfer.h"
 
 namespace quern::embedded_restart_test {
