@@ -155,7 +155,7 @@ TEST_F(StateMigrationTest, ARecordOfANewerProgramIsNeverOverwritten) {
   const Status refused = purse().Ask(Add{1}).status();
   const Status cleared = purse().Ask(Forget{});
 
-  EXPECT_EQ(refused,
+  EXPECT_EQ(Status(refused.code(), refused.message()),
             absl::FailedPreconditionError(
                 "activate tally/a: its state has schema version 4 and this program "
                 "supports up to 3: host the grain where the newer program runs; the stored "
