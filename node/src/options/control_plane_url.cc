@@ -8,14 +8,14 @@
 namespace quern::internal {
 namespace {
 
-using Kind = ControlPlaneUrl::Kind;
+using UrlKind = ControlPlaneUrl::Kind;
 
 // Returns true if `rest` may follow the scheme of a kind that names no servers.
-bool MayFollow(Kind kind, std::string_view rest) {
-  if (rest.empty()) return kind != Kind::kMembers;
+bool MayFollow(UrlKind kind, std::string_view rest) {
+  if (rest.empty()) return kind != UrlKind::kMembers;
   // "local:4222" is more likely meant as a host than as a folder.
-  if (kind == Kind::kLocal) return rest.find_first_not_of("0123456789") != rest.npos;
-  return kind != Kind::kEmbedded;
+  if (kind == UrlKind::kLocal) return rest.find_first_not_of("0123456789") != rest.npos;
+  return kind != UrlKind::kEmbedded;
 }
 
 // Returns true for a host without a scheme: "127.0.0.1:4222", "user:secret@nats".
