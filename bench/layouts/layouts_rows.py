@@ -6,7 +6,7 @@ import instructions
 from results import Results, WrongUsage
 from row import Row, Table, at_most, of
 
-ROUND = "*RunHandler<*OrderSender*"  # the handler of main.cc that sends the tells of one kind
+ROUND = "*MarkRound*"  # main.cc calls it before the tells of one kind
 WINDOW = 2000  # as in main.cc
 ROUNDS = 4  # per run. The lowest count is kept, because wake-ups and periodic work add up to a tenth to some rounds.
 

@@ -47,7 +47,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr char kUsage[] =
-    "Usage: ./dev bench layouts [PAIRS [TELLS]]   (default: 201 pairs of 50000 tells)\n";
+    "Usage: quern_layouts_bench [PAIRS [TELLS]]   (default: 201 pairs of 50000 tells)\n";
 constexpr int64_t kWindow = 2000;  // tells between two asks, so that none is refused
 
 struct Orders : Grain<OrdersApi> {
@@ -80,13 +80,21 @@ struct OrderSender : Actor<Protocol<double(Round)>> {
   }
 };
 
+// Makes callgrind begin a new count. A handler cannot, because resuming a fiber may look like a call.
+[[gnu::noinline]] void MarkRound() {
+  static volatile int rounds = 0;  // keeps the function from being removed or merged
+  rounds = rounds + 1;
+}
+
 int Run(size_t pairs, int64_t tells) {
   ClusterNodeOptions options{.log = LogLevel::kError, .system = {.workers = 1}};
+  options.system.watchdog_after = Duration::zero();  // its stack traces would be counted
   const auto here = ClusterNode::Start(options).value();
   options.kinds = {KindOf<Orders>()};
   const auto there = ClusterNode::Start(options).value();
   const auto sender = here->Spawn<OrderSender>("sender").value();
   const auto rate = [&](bool has_layout) {
+    MarkRound();
     return sender.Ask(Round{has_layout, tells}, 10min).value();
   };
   for (size_t pair = 0; pair < pairs; ++pair) {
