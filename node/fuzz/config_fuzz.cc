@@ -4,6 +4,7 @@
 #include <string>
 
 #include "options/config_file.h"
+#include "options/data_folder.h"
 #include "options/listing.h"
 #include "options/settings.h"
 #include "quern/runtime/check.h"
@@ -31,7 +32,9 @@ void FuzzValues(std::string_view input) {
   }
   CheckPrintable(CheckEachValue(options));
   const Status loaded = Load(ToToml(options), again);
-  QUERN_CHECK(loaded.ok() || absl::IsUnimplemented(loaded));
+  CheckPrintable(loaded);
+  const bool is_refused_path = !ExpandDataFolder(std::string(input)).ok();  // such as "~ann"
+  QUERN_CHECK(loaded.ok() || absl::IsUnimplemented(loaded) || is_refused_path);
 }
 
 }  // namespace
