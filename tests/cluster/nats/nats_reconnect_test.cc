@@ -97,6 +97,20 @@ TEST(NatsReconnectTest, ThePlaneSubscribesAgainWhenAPermissionIsBack) {
   EXPECT_TRUE(watched.Await("put c.a=1")) << watched.Text();
 }
 
+TEST(NatsReconnectTest, LaterErrorsDoNotHideADeniedSubscription) {
+  NatsTestServer server;
+  NatsProxy proxy(server.server().port());
+  CollectedLog log;
+  const auto plane =
+      NatsControlPlane::Connect({.url = proxy.url(), .cluster = "c", .logger = &log});
+  ASSERT_TRUE(plane.ok()) << plane.status();
+  const std::string other = "-ERR 'Permissions Violation for Publish to \"b\"'\r\n";
+
+  proxy.Say(other + "-ERR 'Permissions Violation for Subscription to \"a\"'\r\n" + other);
+
+  EXPECT_TRUE(log.Await("has denied a subscription")) << log.Text();
+}
+
 // Like a server that is cut off from its cluster, `useless` answers pings but no requests.
 TEST(NatsReconnectTest, ThePlaneLeavesAServerThatServesNoRequests) {
   NatsTestServer server;

@@ -82,11 +82,14 @@ void OnClosed(natsConnection* connection, void* closure) {
 }
 
 template <typename Shared>
-void OnError(natsConnection* connection, natsSubscription*, natsStatus status, void* closure) {
+void OnError(natsConnection*, natsSubscription*, natsStatus status, void* closure) {
   const auto& [shared, id] = *static_cast<Closure<Shared>*>(closure);
   if (status == NATS_SLOW_CONSUMER) shared->callbacks.messages_dropped();
   if (status != NATS_NOT_PERMITTED) return;
-  const std::string words = LastWords(connection);
+  // The connection's text may already be that of the next error. This thread has a copy of the right
+  // one (nats.c 3.4.1, _asyncCbsThread).
+  const char* const text = nats_GetLastError(nullptr);
+  const std::string words = text != nullptr ? text : natsStatus_GetText(status);
   if (IsForbiddenSubscription(words)) {
     absl::MutexLock lock(&shared->mutex);
     shared->deaf = id;
