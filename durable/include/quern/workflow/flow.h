@@ -35,6 +35,7 @@ struct Attempt {
 
 // A step is tried again after UNAVAILABLE, DEADLINE_EXCEEDED and RESOURCE_EXHAUSTED. So it is if its value has a
 // ToStatus() with such a code, as a FetchResponse does. The pause is at least RetryAfterOf() the error.
+// DATA_LOSS, and the error of a grain that cannot read its state or the request, stall the workflow.
 struct StepPolicy {
   int attempts_max = 0;  // then the last error is the result; 0: no limit
   Duration first_pause = std::chrono::seconds(1);
