@@ -133,7 +133,6 @@ class BadRequestTest(NodeTest):
 
         self.assertIn("ulimit -n", advice()[0])
 
-    @unittest.skipIf("UBSAN_OPTIONS" in os.environ, "UBSan needs a pipe to check an object's type, and ends a process without one")
     def test_a_node_without_descriptors_logs_that(self):
         restore = self.limit_descriptors(3)
 

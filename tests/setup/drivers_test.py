@@ -56,6 +56,16 @@ class DriversTest(Machine):
                 self.assertRegex(self.lines("calls")[-1], last_call)
                 self.assertRegex(" ".join(self.lines("cmake.log", "--build")), target or "^$")
 
+    def test_a_race_in_a_process_whose_test_passed_fails_the_run(self) -> None:
+        self.program("bin/cmake", "touch build/tsan/CMakeCache.txt")
+        for report, ctest_code, code in (("WARNING: ThreadSanitizer: data race", 0, 1), ("==7==ERROR: ThreadSanitizer: SEGV", 0, 0), ("", 8, 1)):
+            with self.subTest(report):
+                self.program("bin/ctest", f'eval "path=${{TSAN_OPTIONS##*log_path=}}"; echo "{report}" >"$path.node.7"; exit {ctest_code}')
+
+                output = self.call("./dev test --preset tsan --no-install", code=code)
+
+                self.assertEqual("less build/tsan/reports/of.node.7" in output, "race" in report)
+
     def test_each_benchmark_is_in_the_help(self) -> None:
         names = re.findall(r'Group\("([\w-]+)"', (ROOT / "bench/suite/groups.py").read_text())
         words = re.findall(r"[\w-]+", self.call("./dev help").partition("\n  bench ")[2].partition("\n  bench ")[0])

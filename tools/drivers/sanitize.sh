@@ -5,6 +5,18 @@
 readonly kSanitized=(quern_runtime_grain_test quern_runtime_grains_test quern_record_test quern_runtime_codec_test quern_http_test
   quern_runtime_row_store_test quern_postgres_test quern_history_test)
 
+# run_ctest_for_races ARGS..: a race shows only in the exit code of its process, and many tests kill their nodes. So all processes report
+# into one folder. Crashes, which some tests cause on purpose, are marked ERROR there and left to the tests.
+run_ctest_for_races() {
+  local reports=build/tsan/reports result=0 first
+  rm -rf "$reports"
+  mkdir "$reports"
+  (TSAN_OPTIONS="${TSAN_OPTIONS:-}:log_exe_name=1:log_path=\"$PWD/$reports/of\"" run_ctest "$@") || result=$?
+  first=$(grep -rl '^WARNING: ThreadSanitizer' "$reports" | sed -n 1p) || return "$result"
+  head -n 80 "$first" | cut -c -400
+  fail "tests of tsan" "ThreadSanitizer has left reports in $reports" "less $first"
+}
+
 cmd_sanitize() {
   [[ $preset == tsan ]] || preset=asan
   install_packages test
@@ -20,7 +32,7 @@ cmd_sanitize() {
   (($#)) || set -- "${kSanitized[@]}"
   local target program
   build_targets "$@"
-  export ASAN_OPTIONS=detect_stack_use_after_return=0:strict_string_checks=1 UBSAN_OPTIONS=print_stacktrace=1
+  export ASAN_OPTIONS=detect_stack_use_after_return=0:strict_string_checks=1:handle_sigill=1 UBSAN_OPTIONS=print_stacktrace=1
   export TSAN_OPTIONS=die_after_fork=0:suppressions=$PWD/tests/tsan.supp
   for target in "$@"; do
     program=$(find "build/$preset/tests" -name "$target" -type f -perm -u+x | head -n 1)
