@@ -7,6 +7,7 @@
 
 #include <absl/strings/cord.h>
 
+#include "../runtime/test_size.h"
 #include "node_test_kit.h"
 #include "quern/cluster/v1/ask_batch.pb.h"
 #include "quern/runtime/header_scope.h"
@@ -112,7 +113,7 @@ TEST_F(AskManyTest, TheGrainsOfEachNodeShareOneMessage) {
 }
 
 TEST_F(AskManyTest, MoreGrainsThanOneBatchHoldsAreEachAskedOnce) {
-  Prepare(1, 10'000);
+  Prepare(1, Rounds(10'000, 4'200));
 
   ExpectEchoes(AskMany(refs_, Echo{}, kPatience));
 

@@ -16,6 +16,7 @@
 #include <gtest/gtest.h>
 
 #include "../runtime/temp_folder.h"
+#include "../runtime/test_size.h"
 #include "quern/cluster_client.h"
 #include "quern/cluster_node.h"
 #include "quern/quern.h"
@@ -276,7 +277,7 @@ TEST_F(NodeWireTest, TheOptionsReachTheNetworksOfNodesAndClients) {
 }
 
 TEST_F(NodeWireTest, EventsCoverEachTellThatAHundredBrokenConnectionsLose) {
-  constexpr int kTells = 1'000'000;
+  constexpr int kTells = Rounds(1'000'000, 50'000);
   const auto a = Start("a");
   const std::string address = a->Members().front().address;
   ASSERT_EQ(a->Spawn<Log>("log").status(), Status());
@@ -286,7 +287,7 @@ TEST_F(NodeWireTest, EventsCoverEachTellThatAHundredBrokenConnectionsLose) {
 
   for (int number = 1, breaks = 0; number <= kTells; ++number) {
     while (log.Tell(number) != TellResult::kAccepted) std::this_thread::yield();
-    if (number > breaks * 10'000 && BreakConnectionsTo(address) > 0) ++breaks;
+    if (number > breaks * (kTells / 100) && BreakConnectionsTo(address) > 0) ++breaks;
   }
   StatusOr<std::vector<int>> arrived;
   while (!arrived.ok()) arrived = log.Ask(GetNumbers{}, 30s);

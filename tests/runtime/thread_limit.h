@@ -3,6 +3,7 @@
 #ifndef QUERN_TESTS_RUNTIME_THREAD_LIMIT_H_
 #define QUERN_TESTS_RUNTIME_THREAD_LIMIT_H_
 
+#include <pthread.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,13 +18,28 @@
 
 namespace quern {
 
+// Forks a child that may start threads. glibc would give those the stacks, and so the ids, of the
+// parent's threads, which ThreadSanitizer takes for duplicates. Larger stacks cannot be reused.
+inline pid_t ForkForThreads() {
+  const pid_t child = fork();
+  if (child != 0) return child;
+  pthread_attr_t attributes;
+  size_t bytes = 0;
+  pthread_getattr_default_np(&attributes);
+  pthread_attr_getstacksize(&attributes, &bytes);
+  pthread_attr_setstacksize(&attributes, 2 * bytes);
+  pthread_setattr_default_np(&attributes);
+  pthread_attr_destroy(&attributes);
+  return 0;
+}
+
 // Calls `start` in forked children with a rising RLIMIT_NPROC, until it succeeds. Expects that each
 // failure names the limit. The limit counts per user and spares root, so each child becomes a user
 // of its own; the test is skipped without the right to do that.
 inline void ExpectThreadLimitIsNamed(const std::function<Status()>& start) {
   enum { kStarted, kNamed, kOtherError, kNoRight };
   for (rlim_t threads = 1; threads < 100; ++threads) {
-    const pid_t child = fork();
+    const pid_t child = ForkForThreads();
     if (child == 0) {
       const rlimit limit{threads, threads};
       const auto user = static_cast<uid_t>(50'000 + getpid() % 10'000);

@@ -7,6 +7,7 @@
 #include <map>
 #include <string>
 
+#include "../runtime/test_size.h"
 #include "quern/testing/sim_chaos.h"
 
 namespace quern::testing {
@@ -29,12 +30,12 @@ void ExpectSafeStorms(uint64_t first, uint64_t count, const ChaosOptions& option
   for (const auto& [kind, times] : happened) EXPECT_GT(times, 0u) << "no " << kind;
 }
 
-TEST(ChaosTest, NoSeedCausesAViolation) { ExpectSafeStorms(1, 50, {}); }
+TEST(ChaosTest, NoSeedCausesAViolation) { ExpectSafeStorms(1, Rounds(50, 10), {}); }
 
 class FiveNodesChaosTest : public ::testing::TestWithParam<uint64_t> {};
 
 TEST_P(FiveNodesChaosTest, AHundredSeedsCauseNoViolation) {
-  ExpectSafeStorms(GetParam(), 100, {.nodes = 5});
+  ExpectSafeStorms(GetParam(), Rounds(100, 10), {.nodes = 5});
 }
 
 // `./dev sim` runs a thousand.
@@ -44,7 +45,7 @@ INSTANTIATE_TEST_SUITE_P(FirstSeed, FiveNodesChaosTest, ::testing::Range<uint64_
 class FiftyNodesChaosTest : public ::testing::TestWithParam<uint64_t> {};
 
 TEST_P(FiftyNodesChaosTest, TenSeedsCauseNoViolation) {
-  ExpectSafeStorms(GetParam(), 10,
+  ExpectSafeStorms(GetParam(), Rounds(10, 1),
                    {.storm = std::chrono::seconds(5),
                     .fault_every_max = std::chrono::milliseconds(300),
                     .nodes = 50});
@@ -56,7 +57,7 @@ INSTANTIATE_TEST_SUITE_P(FirstSeed, FiftyNodesChaosTest, ::testing::Values<uint6
 class OutageChaosTest : public ::testing::TestWithParam<uint64_t> {};
 
 TEST_P(OutageChaosTest, FiftySeedsCauseNoViolation) {
-  ExpectSafeStorms(GetParam(), 50, OutageStorm());
+  ExpectSafeStorms(GetParam(), Rounds(50, 5), OutageStorm());
 }
 
 INSTANTIATE_TEST_SUITE_P(FirstSeed, OutageChaosTest, ::testing::Range<uint64_t>(1, 201, 50),

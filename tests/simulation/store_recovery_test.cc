@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../runtime/test_size.h"
 #include "fault_injection.h"
 #include "quern/cluster/keys.h"
 #include "recovery_world.h"
@@ -241,7 +242,7 @@ class Storm {
 
 TEST_F(StoreRecoveryTest, NoSeedLetsTwoIncarnationsServe) {
   const char* const wanted = std::getenv("RECOVERY_SEEDS");
-  const uint64_t seeds = wanted == nullptr ? 100 : std::stoull(wanted);
+  const uint64_t seeds = wanted == nullptr ? Rounds(100, 10) : std::stoull(wanted);
 
   for (uint64_t seed = 1; seed <= seeds; ++seed)
     EXPECT_EQ(Storm(seed).Run(), "") << "seed " << seed;

@@ -5,9 +5,9 @@ import sqlite3
 import unittest
 
 from backup_test import SERVERS, BackupTest
-from harness import until
+from harness import SANITIZED, until
 
-BOXES = 100_000  # more than one commit of an import holds
+BOXES = 10_000 if SANITIZED else 100_000  # the latter is more than one commit of an import holds
 CALLS = 600
 
 
@@ -71,7 +71,7 @@ class RowsTest(BackupTest):
 
     def test_a_store_without_rows_refuses_a_large_state_by_name(self) -> None:
         with self.bank(self.data()) as bank:
-            self.assertEqual(bank.do("stock", BOXES // 5), "OK")
+            self.assertEqual(bank.do("stock", 20_000), "OK")
 
         for target in SERVERS.nats(), self.older_data("older"):
             self.refused("vault/v has more than 4 MiB of rows", "migrate", "--from", self.data(), "--to", target)

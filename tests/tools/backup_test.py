@@ -17,13 +17,13 @@ import tarfile
 import tempfile
 import unittest
 
-from harness import ENVIRONMENT, NODE_PROGRAM, PATIENCE, CommandTest, run, unique_name, until
+from harness import ENVIRONMENT, NODE_PROGRAM, PATIENCE, SANITIZED, CommandTest, run, unique_name, until
 
 OLD_EXPORT = pathlib.Path(__file__).parents[1] / "compat/ffa97f91/data/states.export"
 PASSWORD = "s3cr3t-w0rd"
 NOBODY = 65534
 ACCOUNTS = 600  # with wide notes, several pages of each store
-BACKUPS = 20
+BACKUPS = 2 if SANITIZED else 20
 
 
 def free_port():

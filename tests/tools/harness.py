@@ -27,6 +27,7 @@ import uuid
 PROGRAM = os.path.abspath(sys.argv.pop(1))
 NODE_PROGRAM = os.path.abspath(sys.argv.pop(1)) if len(sys.argv) > 1 and os.path.isfile(sys.argv[1]) else ""
 PATIENCE = 60  # seconds
+SANITIZED = "TSAN_OPTIONS" in os.environ or "ASAN_OPTIONS" in os.environ  # the presets set these; programs are then many times slower
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("QUERN_") and name != "NO_COLOR"}
 ENVIRONMENT |= {"TERM": "xterm", "LC_ALL": "C.UTF-8"}
 

@@ -5,6 +5,7 @@
 
 #include <gmock/gmock.h>
 
+#include "../runtime/test_size.h"
 #include "payout.h"
 #include "quern/testing/test_cluster.h"
 #include "serial_order.h"
@@ -201,7 +202,7 @@ uint64_t Setting(const char* name, uint64_t otherwise) {
 
 TEST(TransactionStormTest, HistoriesAreStrictlySerializableAndWorkflowsFinish) {
   const uint64_t first = Setting("QUERN_SIM_FIRST", 1);
-  const uint64_t seeds = Setting("QUERN_SIM_SEEDS", 24);
+  const uint64_t seeds = Setting("QUERN_SIM_SEEDS", Rounds(24, 3));
   size_t committed = 0;
   size_t payouts = 0;
 

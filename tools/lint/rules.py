@@ -311,6 +311,7 @@ EXCEPTIONS = (
     Exception_("dead header", "remoting/include/quern/remoting/internal/tls_watch.h", "the same"),
     Exception_("dead header", "remoting/include/quern/remoting/internal/close_on_exec.h", "the same"),
     Exception_("dead header", "cmake/asan/absl/base/config.h", "the headers of Abseil include it"),
+    Exception_("dead header", "cmake/tsan/google/protobuf/map_field.h", "the code that protoc generates includes it"),
     Exception_("launcher", "tools/dev/janitor.cc", "the child starts no program, and must outlive its parent"),
     Exception_("URL splitting", "node/src/options/excerpt.cc", "it masks what may be a piece of a URL in a malformed line"),
     Exception_("HTTP client", "remoting/src/asio/websocket/websocket_layer.cc", "the upgrade to a WebSocket, on a stream of the transport"),

@@ -11,6 +11,7 @@
 
 #include <gtest/gtest.h>
 
+#include "../../runtime/test_size.h"
 #include "delivery/send_window.h"
 #include "delivery/stored_window.h"
 #include "quern/channel/delivery/marks.h"
@@ -174,7 +175,7 @@ class World {
 };
 
 TEST(DeliveryPropertyTest, NoLossNoDuplicateAndOrderUnderFaultsOfNetworkStoreAndBothSides) {
-  for (uint64_t seed = 1; seed <= 1000; ++seed) {
+  for (uint64_t seed = 1; seed <= Rounds(1000, 100); ++seed) {
     ASSERT_EQ(World(seed, PlantedBug::kNone).Run(), "") << "seed " << seed;
   }
 }

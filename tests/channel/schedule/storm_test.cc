@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../../runtime/test_size.h"
 #include "grains.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/logger.h"
@@ -23,7 +24,7 @@ using testing::IsOk;
 using testing::TestCluster;
 
 constexpr int kNodes = 3;
-constexpr uint64_t kSeeds = 25;
+constexpr uint64_t kSeeds = Rounds(25, 5);
 
 class ScheduleStormTest : public ::testing::Test {
  protected:
@@ -205,7 +206,7 @@ TEST_F(ScheduleStormTest, NoTickIsLostOrAppliedTwice) {
     }
     EXPECT_EQ(Sum(metric_names::kSchedules), kDiaries);
   }
-  EXPECT_GT(reminders, 100);
+  EXPECT_GT(reminders, Rounds(100, 20));
 }
 
 TEST_F(ScheduleStormTest, NoMessageIsStrandedOrAppliedTwice) {
@@ -236,7 +237,7 @@ TEST_F(ScheduleStormTest, NoMessageIsStrandedOrAppliedTwice) {
     }
     EXPECT_EQ(Sum(metric_names::kSchedules), 0);
   }
-  EXPECT_GT(sales, 500);
+  EXPECT_GT(sales, Rounds(500, 100));
 }
 
 }  // namespace

@@ -23,7 +23,7 @@ TEST(NatsProcessTest, AChildThatIsForkedAfterTheFirstConnectionIsRefused) {
   const auto server = NatsServer::Start({.data_folder = folder.path()}).value();
   ASSERT_EQ(Connect(server->url()), absl::OkStatus());
 
-  const pid_t child = fork();
+  const pid_t child = ForkForThreads();
   if (child == 0) _exit(Connect(server->url()).ToString().find("was forked") == std::string::npos);
 
   int result = 0;

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "../../runtime/test_size.h"
 #include "features_world.h"
 #include "quern/cluster/name_check.h"
 #include "quern/named_actors.h"
@@ -365,7 +366,7 @@ TEST_F(GlobalNamesTest, TheOldSideDoesNotStartThemAgain) {
 TEST_F(GlobalNamesTest, ASingletonNeverRunsTwiceUnderRandomCutsAndDrains) {
   const std::vector<std::string> names = {"eu", "us", "asia"};
   const uint64_t first = 1 + 6 * GTEST_FLAG_GET(random_seed);  // the flag chooses other seeds
-  for (uint64_t seed = first; seed < first + 6; ++seed) {
+  for (uint64_t seed = first; seed < first + Rounds(6, 1); ++seed) {
     StartWith(GrainScope::kAutomatic, [](ClusterNodeOptions& node) { node.lease = 4s; }, seed);
     for (const std::string& name : names) ASSERT_THAT(Spawn(name, name), IsOk());
     const std::unique_ptr<Random> random = SeededRandom(seed);

@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../../runtime/test_size.h"
 #include "registry/authorship.h"
 #include "relay_world.h"
 
@@ -418,13 +419,15 @@ TEST(AuthorshipTest, EveryVersionChoosesTheSameGatewaysAndBridge) {
 // the time, and every 10 s a node joins somewhere.
 void MeasureFiftyDatacenters(int nodes_of_others) {
   constexpr int kSeconds = 40;
+  constexpr int kNodes = Rounds(100, 10);
+  constexpr int kLast = Rounds(49, 9);
   RelayWorld world;
   world.with_homes = true;
   const std::unique_ptr<Random> random = SeededRandom(7);
   std::vector<Cluster> clusters;
-  for (int i = 0; i < 50; ++i) {
+  for (int i = 0; i <= kLast; ++i) {
     clusters.push_back(
-        world.Start("datacenter-" + std::to_string(10 + i), i == 0 ? 100 : nodes_of_others));
+        world.Start("datacenter-" + std::to_string(10 + i), i == 0 ? kNodes : nodes_of_others));
     for (Node* node : clusters.back().members) {
       node->load = [&] { return world.time.Now().time_since_epoch() / 2s % 5 * 25; };
     }
@@ -444,7 +447,7 @@ void MeasureFiftyDatacenters(int nodes_of_others) {
     return (measured[i].peer_bytes + measured[i].plane_bytes) / kSeconds;
   };
   uint64_t member_max = 0;
-  for (size_t i = 3; i < 100; ++i) {
+  for (size_t i = 3; i < kNodes; ++i) {
     member_max = std::max(member_max, rate(i));
     EXPECT_TRUE(measured[i].serves_its_home());
     for (const Cluster& other : clusters) EXPECT_EQ(Show(measured[i], other.name), "ok");
@@ -454,11 +457,11 @@ void MeasureFiftyDatacenters(int nodes_of_others) {
             << measured[0].plane_bytes / kSeconds << "\n";
   EXPECT_LE(member_max, 1024u);
 
-  RelayWorld::Kill(clusters[49][0]);
-  RelayWorld::Kill(clusters[49][1]);
+  RelayWorld::Kill(clusters[kLast][0]);
+  RelayWorld::Kill(clusters[kLast][1]);
   world.time.RunFor(kLease + 2s);
-  for (size_t i = 0; i < 49; ++i) {
-    for (Node* node : clusters[i].members) EXPECT_EQ(Show(*node, clusters[49].name), "dc_stale");
+  for (size_t i = 0; i < kLast; ++i) {
+    for (Node* node : clusters[i].members) EXPECT_EQ(Show(*node, clusters[kLast].name), "dc_stale");
   }
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "../../runtime/test_size.h"
 #include "quern/testing/status_matchers.h"
 #include "scenario.h"
 
@@ -106,7 +107,7 @@ int OldEpochsAccepted(uint64_t seed) {
 }
 
 TEST(FailoverTest, ADatacenterThatWasCutOffGetsNoOldEpochAcceptedInAHundredSeeds) {
-  for (uint64_t seed = 1; seed <= 100; ++seed) {
+  for (uint64_t seed = 1; seed <= Rounds(100, 5); ++seed) {
     EXPECT_EQ(OldEpochsAccepted(seed), 0) << "seed " << seed;
   }
 }
@@ -168,7 +169,7 @@ void AskAll(Scenario& world, std::string_view from, int count, bool saves, int64
 }
 
 TEST(FailoverTest, TenThousandGrainsMoveWithOneWriteAndAnswerWithinTenSeconds) {
-  constexpr int kGrains = 10'000;
+  constexpr int kGrains = Rounds(10'000, 500);
   Scenario world;
   TestCluster& cluster = world.cluster;
   AskAll(world, "eu", kGrains, /*saves=*/true, 1);

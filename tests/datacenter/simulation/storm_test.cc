@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "../../runtime/test_size.h"
 #include "faults.h"
 #include "ledger.h"
 
@@ -271,7 +272,7 @@ std::map<std::string, int64_t> RunStorms(void (Storm::*weather)(), uint64_t seed
 bool RunsDefaultSeeds() { return std::getenv("QUERN_SIM_SEEDS") == nullptr; }
 
 TEST(DatacenterStormTest, OverlappingFaultsBreakNoPromise) {
-  std::map<std::string, int64_t> counts = RunStorms(&Storm::Rage, 10);
+  std::map<std::string, int64_t> counts = RunStorms(&Storm::Rage, Rounds(10, 3));
 
   for (const char* event : {"ask", "tell", "save", "verdict", "hand-over"}) {
     EXPECT_TRUE(counts[event] > 0 || !RunsDefaultSeeds()) << "no seed has had: " << event;
@@ -279,13 +280,13 @@ TEST(DatacenterStormTest, OverlappingFaultsBreakNoPromise) {
 }
 
 TEST(DatacenterStormTest, FaultsThatLoseNoDatacenterCauseNoFailoverAndLoseNoSave) {
-  std::map<std::string, int64_t> counts = RunStorms(&Storm::Drizzle, 4);
+  std::map<std::string, int64_t> counts = RunStorms(&Storm::Drizzle, Rounds(4, 1));
 
   EXPECT_TRUE(counts["hand-over"] > 0 || !RunsDefaultSeeds());
 }
 
 TEST(DatacenterStormTest, LostWritesOfTheGlobalControlPlaneNeverGiveAGrainTwoHomes) {
-  std::map<std::string, int64_t> counts = RunStorms(&Storm::Amnesia, 4);
+  std::map<std::string, int64_t> counts = RunStorms(&Storm::Amnesia, Rounds(4, 1));
 
   EXPECT_GT(counts["lease sealed"], 0);
 }

@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "../../runtime/test_size.h"
 #include "config_fuzz.h"
 #include "options/setting.h"
 #include "options/shown_text.h"
@@ -109,7 +110,7 @@ TEST(ConfigFuzzTest, RandomValuesAndFilesKeepTheInvariants) {
                                      "2026-01-01",
                                      "-",
                                      "e"};
-  for (int round = 0; round < 3000; ++round) {
+  for (int round = 0; round < Rounds(3000, 300); ++round) {
     std::string input;
     for (size_t parts = random() % 9; parts > 0; --parts) {
       if (random() % 6 == 0) input += AllSettings()[random() % AllSettings().size()].key;

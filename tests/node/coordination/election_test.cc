@@ -2,6 +2,7 @@
 #include <stdexcept>
 #include <vector>
 
+#include "../../runtime/test_size.h"
 #include "lock_world.h"
 #include "quern/cluster/lock_limits.h"
 
@@ -202,7 +203,7 @@ TEST_F(ElectionTest, TwoHundredKilledLeadersAreEachFollowedByOne) {
 }
 
 TEST_F(ElectionTest, NoSplitOfThreeToNineNodesHasTwoScopes) {
-  for (int nodes = 3; nodes <= 9 && !HasFailure(); ++nodes) {
+  for (int nodes = 3; nodes <= Rounds(9, 4) && !HasFailure(); ++nodes) {
     for (int cut = 1; cut < nodes; ++cut) {
       Start(nodes, static_cast<uint64_t>(cut));
       reigns_ = std::make_shared<Reigns>();

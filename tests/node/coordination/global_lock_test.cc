@@ -5,6 +5,7 @@
 #include <iostream>
 #include <sstream>
 
+#include "../../runtime/test_size.h"
 #include "lock_history.h"
 #include "lock_world.h"
 
@@ -409,7 +410,7 @@ class GlobalLockStormTest : public GlobalLockTest {
 
 TEST_F(GlobalLockStormTest, GrantsNeverOverlapAndTokensOnlyRise) {
   uint64_t first = 1;
-  uint64_t last = 8;
+  uint64_t last = Rounds(8, 2);
   if (const char* const seeds = std::getenv("QUERN_LOCK_SEEDS"); seeds != nullptr) {
     char dash = 0;
     std::istringstream(seeds) >> first >> dash >> last;

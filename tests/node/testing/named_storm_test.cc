@@ -10,6 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../../runtime/test_size.h"
 #include "quern/named_actors.h"
 #include "quern/quern.h"
 #include "quern/runtime/random.h"
@@ -141,7 +142,7 @@ class NamedStormTest : public ::testing::Test {
 
 TEST_F(NamedStormTest, EachNameRunsOnceAndAsItsCallersWereTold) {
   int checked = 0;
-  for (uint64_t seed = 1; seed <= 60 && !HasFailure(); ++seed) {
+  for (uint64_t seed = 1; seed <= Rounds(60, 6) && !HasFailure(); ++seed) {
     Start(seed, 4);
     in_doubt_.clear();
     const std::unique_ptr<Random> random = SeededRandom(seed);
@@ -164,7 +165,7 @@ TEST_F(NamedStormTest, EachNameRunsOnceAndAsItsCallersWereTold) {
       checked += expected.value_or(false) ? 1 : 0;
     }
   }
-  EXPECT_GT(checked, 100);
+  EXPECT_GT(checked, Rounds(100, 10));
 }
 
 TEST_F(NamedStormTest, NoActorIsLostWhenNodesEndAtTheMomentOfItsStart) {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "../../runtime/test_size.h"
 #include "quern/cluster/events.h"
 #include "quern/quern.h"
 #include "quern/testing/test_cluster.h"
@@ -220,7 +221,8 @@ std::map<cluster::MoveCause, int> RunStorms(void (NodeStorm::*weather)()) {
   const char* const first_text = std::getenv("QUERN_SIM_FIRST");
   const char* const count_text = std::getenv("QUERN_SIM_SEEDS");
   const uint64_t first = first_text == nullptr ? 1 : std::strtoull(first_text, nullptr, 10);
-  const uint64_t count = count_text == nullptr ? 30 : std::strtoull(count_text, nullptr, 10);
+  const uint64_t count =
+      count_text == nullptr ? Rounds(30, 4) : std::strtoull(count_text, nullptr, 10);
   std::map<cluster::MoveCause, int> moves;
   for (uint64_t seed = first; seed < first + count; ++seed) {
     const Journal journal = RunStorm(seed, weather);

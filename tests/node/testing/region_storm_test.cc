@@ -11,6 +11,7 @@
 
 #include <gtest/gtest.h>
 
+#include "../../runtime/test_size.h"
 #include "quern/quern.h"
 #include "quern/testing/test_cluster.h"
 
@@ -214,7 +215,7 @@ TEST(RegionStormTest, HistoriesAreLinearizableAndLocalReadsKeepTheirBound) {
   int stale_reads = 0;
   int failovers = 0;
 
-  for (uint64_t seed = first; seed < first + Setting("QUERN_SIM_SEEDS", 30); ++seed) {
+  for (uint64_t seed = first; seed < first + Setting("QUERN_SIM_SEEDS", Rounds(30, 5)); ++seed) {
     const Journal journal = RunStorm(seed, kAge);
     EXPECT_EQ(journal.violations, "") << "seed " << seed;
     stale_reads += journal.stale_reads;
