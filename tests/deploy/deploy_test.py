@@ -30,6 +30,8 @@ BUILD, QUERN, PROGRAM = (Path(argument).resolve() for argument in sys.argv[1:4])
 PATIENCE = 60
 TOKEN = "a-token-only-for-this-test-0123456789"
 PLAIN_ENVIRONMENT = {"PATH": os.environ["PATH"] + ":/usr/sbin"}
+# The presets of the sanitizers set these.
+PLAIN_ENVIRONMENT |= {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS") or name == "SSL_CERT_FILE"}
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 

@@ -13,3 +13,6 @@ shop_test(sqlite SqliteTest)
 if(TARGET quern_postgres_pair)
   shop_test(datacenters DatacentersTest.test_a_rolling_restart_and_a_database_kill_fail_no_request)
 endif()
+if(QUERN_SANITIZE AND TEST shop.datacenters)
+  set_tests_properties(shop.datacenters PROPERTIES RUN_SERIAL ON)  # beside other tests, its nodes cannot answer within an attempt
+endif()

@@ -124,13 +124,13 @@ class EarlyStepTest(StoresTest):
     levels = (5, 5)
 
     def check(self, database: str, *flags: str, restored: bool = False) -> None:
-        stalled = ("--stalled", "--log=error", "--final-level=5", "--lease=3s", "--outage-max=0", *flags)
+        stalled = ("--stalled", "--log=error", "--final-level=5", *flags)
         bank = self.world.bank(*stalled)
         if database:
             await_value(lambda: has_rows(database), True)
         bank.stop()
 
-        bank = self.world.bank(*stalled)
+        bank = self.world.bank(*stalled, "--lease=3s", "--outage-max=0")  # its successor waits for this lease
         for grain in ("till/main", "till/closed", "account/slow-closed", *(f"account/slow-{number}" for number in SLOW[::2])):
             bank.ask(grain, "Look", "a key causes a save")
         self.assertGreaterEqual(bank.ask("till/main", "Look")["senders"], len(SLOW))
