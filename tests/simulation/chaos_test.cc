@@ -7,7 +7,6 @@
 #include <map>
 #include <string>
 
-#include "../runtime/test_size.h"
 #include "quern/testing/sim_chaos.h"
 
 namespace quern::testing {
@@ -30,12 +29,12 @@ void ExpectSafeStorms(uint64_t first, uint64_t count, const ChaosOptions& option
   for (const auto& [kind, times] : happened) EXPECT_GT(times, 0u) << "no " << kind;
 }
 
-TEST(ChaosTest, NoSeedCausesAViolation) { ExpectSafeStorms(1, Rounds(50, 10), {}); }
+TEST(ChaosTest, NoSeedCausesAViolation) { ExpectSafeStorms(1, 50, {}); }
 
 class FiveNodesChaosTest : public ::testing::TestWithParam<uint64_t> {};
 
 TEST_P(FiveNodesChaosTest, AHundredSeedsCauseNoViolation) {
-  ExpectSafeStorms(GetParam(), Rounds(100, 10), {.nodes = 5});
+  ExpectSafeStorms(GetParam(), 100, {.nodes = 5});
 }
 
 // `./dev sim` runs a thousand.
@@ -45,7 +44,7 @@ INSTANTIATE_TEST_SUITE_P(FirstSeed, FiveNodesChaosTest, ::testing::Range<uint64_
 class FiftyNodesChaosTest : public ::testing::TestWithParam<uint64_t> {};
 
 TEST_P(FiftyNodesChaosTest, TenSeedsCauseNoViolation) {
-  ExpectSafeStorms(GetParam(), Rounds(10, 1),
+  ExpectSafeStorms(GetParam(), 10,
                    {.storm = std::chrono::seconds(5),
                     .fault_every_max = std::chrono::milliseconds(300),
                     .nodes = 50});
@@ -57,7 +56,7 @@ INSTANTIATE_TEST_SUITE_P(FirstSeed, FiftyNodesChaosTest, ::testing::Values<uint6
 class OutageChaosTest : public ::testing::TestWithParam<uint64_t> {};
 
 TEST_P(OutageChaosTest, FiftySeedsCauseNoViolation) {
-  ExpectSafeStorms(GetParam(), Rounds(50, 5), OutageStorm());
+  ExpectSafeStorms(GetParam(), 50, OutageStorm());
 }
 
 INSTANTIATE_TEST_SUITE_P(FirstSeed, OutageChaosTest, ::testing::Range<uint64_t>(1, 201, 50),

@@ -280,7 +280,7 @@ TEST(DatacenterStormTest, OverlappingFaultsBreakNoPromise) {
 }
 
 TEST(DatacenterStormTest, FaultsThatLoseNoDatacenterCauseNoFailoverAndLoseNoSave) {
-  std::map<std::string, int64_t> counts = RunStorms(&Storm::Drizzle, Rounds(4, 1));
+  std::map<std::string, int64_t> counts = RunStorms(&Storm::Drizzle, 4);
 
   EXPECT_TRUE(counts["hand-over"] > 0 || !RunsDefaultSeeds());
 }

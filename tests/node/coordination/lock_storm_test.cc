@@ -8,7 +8,6 @@
 #include <sstream>
 #include <vector>
 
-#include "../../runtime/test_size.h"
 #include "lock_history.h"
 #include "lock_world.h"
 
@@ -109,7 +108,7 @@ class LockStormTest : public LockWorld {
 
 TEST_F(LockStormTest, GrantsNeverOverlapAndOnlyAGateStopsAPausedHolder) {
   uint64_t first = 1;
-  uint64_t last = Rounds(40, 3);
+  uint64_t last = 40;
   if (const char* const seeds = std::getenv("QUERN_LOCK_SEEDS"); seeds != nullptr) {
     char dash = 0;
     std::istringstream(seeds) >> first >> dash >> last;
