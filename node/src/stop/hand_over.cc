@@ -86,8 +86,8 @@ Status HandOver::Report(Status stopped) {
 }
 
 void HandOver::BeginLeave() {
-  const Duration limit =
-      LeaveLimit(options_.lease, system_.CountGrains(), options_.handler_timeout);
+  const Duration limit = LeaveLimit(options_.lease, system_.CountGrains(), options_.handler_timeout,
+                                    options_.stop_timeout);
   const Duration budget = phases_.Enter(StopPhase::kLeave, limit);
   leave_ends_ = TimeAfter(SystemClock().Now(), budget);
   membership_.BeginLeave(*leave_ends_);

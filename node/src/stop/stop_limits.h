@@ -9,6 +9,7 @@
 #include <cstdint>
 
 #include "quern/runtime/clock.h"
+#include "quern/runtime/limits.h"
 
 namespace quern::internal {
 
@@ -30,13 +31,20 @@ inline constexpr Duration kSignalGrace = std::chrono::seconds(1);
 inline constexpr Duration kStopExitAfterMin = std::chrono::seconds(1);
 // Grains end as fast as their store saves. A leave may take this long per hundred, or else one lease.
 inline constexpr Duration kLeavePerHundredGrains = std::chrono::seconds(1);
+// With a stop_timeout above its default, a leave may take this long per grain instead.
+inline constexpr Duration kPatientLeavePerGrain = std::chrono::seconds(1);
 
 // Returns the time that a leave may take if the stop has that much. Handlers get half of it, so a
 // stop_handler_timeout above its default extends it.
-inline Duration LeaveLimit(Duration lease, size_t grains, Duration handler_timeout) {
+inline Duration LeaveLimit(Duration lease, size_t grains, Duration handler_timeout,
+                           Duration stop_timeout) {
   const bool is_raised = handler_timeout > std::chrono::seconds(5);
+  const auto count = static_cast<int64_t>(grains);
+  const Duration for_saves = stop_timeout > kStopTimeoutDefault
+                                 ? count * kPatientLeavePerGrain
+                                 : count / 100 * kLeavePerHundredGrains;
   return std::max(
-      {lease, static_cast<int64_t>(grains / 100) * kLeavePerHundredGrains,
+      {lease, for_saves,
        is_raised ? 2 * std::min(handler_timeout, Duration::max() / 4) : Duration::zero()});
 }
 

@@ -230,7 +230,8 @@ Status TestProcess::Leave(quern::internal::AcceptedWork& work) {
   if (!joined_) return absl::OkStatus();
   const Duration limit = quern::internal::LeaveLimit(
       options_.lease, system_->CountGrains(),
-      std::min(options_.stop_handler_timeout, options_.system.stop_timeout / 3));
+      std::min(options_.stop_handler_timeout, options_.system.stop_timeout / 3),
+      options_.system.stop_timeout);
   const auto cancel_later = [this, limit] {
     return executor_->PostAfter(std::min(options_.stop_handler_timeout, limit / 2),
                                 [this] { quern::internal::CancelGrains(*system_); });

@@ -252,6 +252,28 @@ TEST_P(SlowStoreTest, AStopSavesAllAtAVerySlowStore) {
   EXPECT_EQ(store_.saves, 300);
 }
 
+TEST(SlowLeaveTest, ALongerStopTimeoutLetsAllGrainsSave) {
+  SlowStore store;
+  int runs = 0;
+  GrainOptions kind{.placement = {.strategy = PlacementStrategy::kLocal}};
+  kind.state_store = &store;
+  testing::TestCluster cluster(
+      {.nodes = 2,
+       .kinds = {KindOf<Tally>(kind, &runs)},
+       .configure = [](int, ClusterNodeOptions& node) { node.system.stop_timeout = 5min; }});
+  store.RunIn(cluster.system(0));
+  for (int key = 0; key < 900; ++key) {
+    const Ref<TallyApi> tally = cluster.system(1).Grain<TallyApi>(std::to_string(key));
+    ASSERT_EQ(tally.Tell(SaveAtTheEnd{1'000}), TellResult::kAccepted);
+  }
+  cluster.RunFor(3s);
+  store.calls_per_second = 20;
+
+  EXPECT_EQ(cluster.Stop(1), absl::OkStatus());
+
+  EXPECT_EQ(store.saves, 900);
+}
+
 TEST_P(SlowStoreTest, ADistantStoreGetsThousandsOfCallsAtOnce) {
   Start();
   store_.distance = 100ms;
