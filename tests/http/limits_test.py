@@ -2,9 +2,11 @@
 
 import contextlib
 import http.client
+import os
 import pathlib
 import select
 import unittest
+from unittest import mock
 
 from calls_test import open_stream
 from nodes import PATIENCE, NodeTest
@@ -50,7 +52,9 @@ class LimitsTest(NodeTest):
         self.assertEqual(node.call("counter/a/Add"), (200, 2))
 
     def test_unfinished_bodies_stay_under_the_cap_on_memory(self):
-        node = self.start().serving()
+        # AddressSanitizer would hold back 256 MiB that the node has freed.
+        with mock.patch.dict(os.environ, ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=8"):
+            node = self.start().serving()
         before = peak_mib(node)
         clients = [self.enterContext(node.socket()) for _ in range(300)]
         for client in clients:
