@@ -3,28 +3,36 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <map>
 #include <string>
 
+#include "../runtime/test_size.h"
 #include "quern/testing/sim_chaos.h"
 
 namespace quern::testing {
 namespace {
 
 // Expects that no seed breaks a promise, and that each kind of fault has taken effect in some.
+// Under a sanitizer, the storms end as soon as each kind has.
 void ExpectSafeStorms(uint64_t first, uint64_t count, const ChaosOptions& options) {
   uint64_t effects = 0;
   std::map<std::string, uint64_t> happened;
-  for (uint64_t seed = first; seed < first + count; ++seed) {
+  const uint64_t at_least = Rounds(static_cast<int>(count), 1);
+  uint64_t storms = 0;
+  while (storms < count) {
+    const uint64_t seed = first + storms++;
     const ChaosResult result = RunChaos(seed, options);
 
     EXPECT_EQ(result.violations, "") << "seed " << seed << " with " << options.nodes << " nodes";
     effects += result.effects;
     for (const auto& [kind, times] : result.happened) happened[kind] += times;
+    const auto has_happened = [](const auto& kind) { return kind.second != 0; };
+    if (storms >= at_least && std::ranges::all_of(happened, has_happened)) break;
   }
 
-  EXPECT_GT(effects, count * 100) << "the faults let almost no event through";
+  EXPECT_GT(effects, storms * 100) << "the faults let almost no event through";
   EXPECT_FALSE(happened.empty());
   for (const auto& [kind, times] : happened) EXPECT_GT(times, 0u) << "no " << kind;
 }

@@ -8,6 +8,7 @@
 #include <sstream>
 #include <vector>
 
+#include "../../runtime/test_size.h"
 #include "lock_history.h"
 #include "lock_world.h"
 
@@ -107,8 +108,9 @@ class LockStormTest : public LockWorld {
 };
 
 TEST_F(LockStormTest, GrantsNeverOverlapAndOnlyAGateStopsAPausedHolder) {
-  uint64_t first = 1;
-  uint64_t last = 40;
+  // Few seeds cause a stale write, so the short range for sanitizers is chosen to include one.
+  uint64_t first = Rounds(1, 8);
+  uint64_t last = Rounds(40, 10);
   if (const char* const seeds = std::getenv("QUERN_LOCK_SEEDS"); seeds != nullptr) {
     char dash = 0;
     std::istringstream(seeds) >> first >> dash >> last;
