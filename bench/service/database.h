@@ -43,7 +43,7 @@ class Database {
 };
 
 std::unique_ptr<Database> OpenSqlite(const std::string& folder);
-std::unique_ptr<Database> StartPostgres(const std::string& folder);
+std::unique_ptr<Database> StartPostgres(const std::string& folder, int writers);
 
 }  // namespace quern::bench
 

@@ -13,10 +13,11 @@ namespace quern::bench {
 namespace {
 
 constexpr char kUsage[] =
-    R"(Usage: quern_service_bench LOAD sqlite|postgres NODES SIZE MILLISECONDS FOLDER
+    R"(Usage: quern_service_bench LOAD sqlite|postgres NODES SIZE MILLISECONDS FOLDER [CONNECTIONS]
 
 LOAD is cpp, http, market or sql for the checkout, or call, keys, large, map, pages, saves, transfers,
 procedure, sleepers or fetches. bench/service/loads.h explains SIZE. FOLDER must be empty.
+CONNECTIONS are those of sql and procedure to PostgreSQL: at least 2, and by default 16.
 ./dev bench service runs this program.
 )";
 
@@ -45,7 +46,9 @@ int RunLoad(const std::vector<std::string>& words) {
   };
   Trial trial;
   int milliseconds = 0;
-  if (words.size() != 6 || !loads.contains(words[0]) ||
+  int connections = 16;
+  const bool is_complete = words.size() == 6 || (words.size() == 7 && read(6, 2, connections));
+  if (!is_complete || !loads.contains(words[0]) ||
       (words[1] != "sqlite" && words[1] != "postgres") || !read(2, 1, trial.nodes) ||
       !read(3, loads.at(words[0]).size_min, trial.size) || !read(4, 1, milliseconds)) {
     std::cerr << kUsage;
@@ -58,7 +61,7 @@ int RunLoad(const std::vector<std::string>& words) {
   trial.length = std::chrono::milliseconds(milliseconds);
   trial.folder = words[5];
   const auto database =
-      words[1] == "sqlite" ? OpenSqlite(trial.folder) : StartPostgres(trial.folder);
+      words[1] == "sqlite" ? OpenSqlite(trial.folder) : StartPostgres(trial.folder, connections);
   trial.database = database.get();
   loads.at(words[0]).run(trial);
   return 0;

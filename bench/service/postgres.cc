@@ -52,9 +52,10 @@ class PostgresSession final : public SqlSession {
 // pg_stat_* would not do: an idle session reports to them up to 10 s late.
 class PostgresServer final : public Database {
  public:
-  explicit PostgresServer(const std::string& folder)
+  PostgresServer(const std::string& folder, int writers)
       : server_(Must(postgres::LocalPostgres::Start(
-            {.folder = folder + "/postgres", .settings = {"wal_keep_size=16GB"}}))) {
+            {.folder = folder + "/postgres", .settings = {"wal_keep_size=16GB"}}))),
+        writers_(writers) {
     Connect()->Run("CREATE EXTENSION pg_walinspect", {});
   }
 
@@ -64,7 +65,7 @@ class PostgresServer final : public Database {
   std::unique_ptr<SqlSession> Connect() const override {
     return std::make_unique<PostgresSession>(server_->url());
   }
-  int writers() const override { return 16; }
+  int writers() const override { return writers_; }
 
   void BeginCounting() override { begin_ = LogPosition(); }
   Written Counted() const override {
@@ -88,13 +89,14 @@ class PostgresServer final : public Database {
   }
 
   const std::unique_ptr<postgres::LocalPostgres> server_;
+  const int writers_;
   int64_t begin_ = 0;
 };
 
 }  // namespace
 
-std::unique_ptr<Database> StartPostgres(const std::string& folder) {
-  return std::make_unique<PostgresServer>(folder);
+std::unique_ptr<Database> StartPostgres(const std::string& folder, int writers) {
+  return std::make_unique<PostgresServer>(folder, writers);
 }
 
 }  // namespace quern::bench

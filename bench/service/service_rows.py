@@ -7,6 +7,7 @@ The databases are below TMPDIR, or /var/tmp. PostgreSQL must be 15 or later. --w
 """
 
 import argparse
+import dataclasses
 import itertools
 
 from service_runs import Cell, CellRuns
@@ -18,6 +19,7 @@ PARTS = ("checkout", "call", "keys", "large", "map", "pages", "market", "bank", 
 STORES = {"postgres": "PostgreSQL", "sqlite": "SQLite"}
 CALLERS = {"cpp": "from C++", "http": "through HTTP"}
 COSTS = (("p99", "p99_ms", "ms"), ("rows written per {}", "rows", ""), ("log per {}", "kib", "KiB"), ("commits per {}", "commits", ""))
+SQL_CONNECTIONS = (16, 64)  # more connections share more syncs, but contend more for locks and cores
 BRIEF_SECONDS = 10  # of plain SQL and of the call
 SERIAL_SECONDS = 3  # of large, map, pages and the further rows of bank
 
@@ -51,11 +53,21 @@ def check(arguments: argparse.Namespace) -> None:
         raise WrongUsage("a published table has both numbers of products, so --write does not go with --products")
 
 
+def _fastest_sql(runs: CellRuns, name: str, sql: Cell, key: str) -> tuple[str, Figure]:
+    """Returns the name and the figure of plain SQL with the number of connections that has the higher rate, or that has failed."""
+    if sql.store != "postgres":
+        return name, runs.figure(sql, key)
+    cells = [dataclasses.replace(sql, connections=count) for count in SQL_CONNECTIONS]
+    rates, figures = ({cell: runs.figure(cell, wanted) for cell in cells} for wanted in ("rate", key))
+    fastest = max(cells, key=lambda cell: (bool(rates[cell].trouble), rates[cell].median or 0))
+    return f"{name} on {fastest.connections} connections", figures[fastest]
+
+
 def _checkout_rows(runs: CellRuns, cell: Cell) -> list[Row]:
     sql = Cell("sql", cell.store, cell.size, min(cell.seconds, BRIEF_SECONDS))
 
     def beside_sql(what: str, key: str, unit: str) -> Row:
-        return Row(f"{cell.size:,} products: {what.format('order')}", unit, runs.figure(cell, key), None, "plain SQL", runs.figure(sql, key))
+        return Row(f"{cell.size:,} products: {what.format('order')}", unit, runs.figure(cell, key), None, *_fastest_sql(runs, "plain SQL", sql, key))
 
     rate = beside_sql("rate", "rate", "orders/s")
     last = Row(f"{cell.size:,} products: last rate", "orders/s", runs.figure(cell, "last"), None, "first rate", runs.figure(cell, "first"))
@@ -113,7 +125,7 @@ def _market(runs: CellRuns, arguments: argparse.Namespace) -> Table:
         if arguments.products in (None, products):
             cell, sql = (Cell(load, "postgres", products, arguments.seconds) for load in ("market", "sql"))
             rows += [Row(f"{products:,} products, one transaction: {what.format('order')}", unit, runs.figure(cell, key),
-                         at_least(target) if key == "rate" else None, "plain SQL", runs.figure(sql, key))
+                         at_least(target) if key == "rate" else None, *_fastest_sql(runs, "plain SQL", sql, key))
                      for what, key, unit in (("rate", "rate", "orders/s"), *COSTS)]
     return Table("Checkout in a transaction on PostgreSQL", f"A run lasts {arguments.seconds:g} s.", rows)
 
@@ -123,11 +135,8 @@ def _bank(runs: CellRuns, arguments: argparse.Namespace) -> Table:
     transfers, saves = (runs.figure(Cell(load, "postgres", accounts, arguments.seconds), "rate") for load in ("transfers", "saves"))
     row = Row(f"transfers among {accounts:,} accounts", "transfers/s", transfers, at_least(0.3), "single saves", saves)
     brief = min(arguments.seconds, SERIAL_SECONDS)
-
-    def rate(load: str, size: int, nodes: int = 1) -> Figure:
-        return runs.figure(Cell(load, "postgres", size, brief, nodes), "rate")
-
-    further = [Row(title, "transfers/s", rate("transfers", size, nodes), None, "a stored procedure", rate("procedure", size))
+    further = [Row(title, "transfers/s", runs.figure(Cell("transfers", "postgres", size, brief, nodes), "rate"), None,
+                   *_fastest_sql(runs, "a stored procedure", Cell("procedure", "postgres", size, brief), "rate"))
                for title, size, nodes in (("the same beside SQL", accounts, 1), ("the same on three nodes", accounts, 3),
                                           ("transfers among 100 hot accounts", 100, 1))]
     return Table("SmallBank on PostgreSQL", f"A run of the first row lasts {arguments.seconds:g} s, and any other {brief:g} s.", [row, *further])
@@ -155,20 +164,27 @@ def _large(runs: CellRuns, arguments: argparse.Namespace) -> Table:
     return Table("A large state", f"The two grains take turns for {seconds:g} s.", rows)
 
 
+def _tables(runs: CellRuns, arguments: argparse.Namespace) -> list[Table]:
+    tables = []
+    parts = arguments.parts or PARTS
+    for part, tables_of in (("checkout", _checkout), ("call", _call), ("keys", _keys), ("map", _map), ("pages", _pages)):
+        for store in STORES:
+            if part in parts and arguments.store in (None, store):
+                tables += tables_of(runs, store, arguments)
+    for part, table_of in (("large", _large), ("market", _market), ("bank", _bank), ("sleepers", _sleepers), ("fetches", _fetches)):
+        if part in parts:
+            tables.append(table_of(runs, arguments))
+    return tables
+
+
 def measure(arguments: argparse.Namespace, results: Results) -> None:
     program = arguments.build / "bench/service/quern_service_bench"
     if not program.exists():
         raise Failed(f"{program} is missing; ./dev build {program.name}")
     runs = CellRuns()
-    parts = arguments.parts or PARTS
-    for part, tables_of in (("checkout", _checkout), ("call", _call), ("keys", _keys), ("map", _map), ("pages", _pages)):
-        for store in STORES:
-            if part in parts and arguments.store in (None, store):
-                results.tables += tables_of(runs, store, arguments)
-    for part, table_of in (("large", _large), ("market", _market), ("bank", _bank), ("sleepers", _sleepers), ("fetches", _fetches)):
-        if part in parts:
-            results.tables.append(table_of(runs, arguments))
+    _tables(runs, arguments)  # names the cells. The tables are made again, because their comparisons depend on the results.
     runs.run(program, arguments.trials)
+    results.tables = _tables(runs, arguments)
     for row in results.rows():
         if row.other.trouble and not row.figure.trouble:
             row.figure = Figure(row.figure.values, trouble=f"of {row.against} has failed")

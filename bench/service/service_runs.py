@@ -23,9 +23,12 @@ class Cell:
     size: int
     seconds: float
     nodes: int = 1
+    connections: int = 16  # of plain SQL to PostgreSQL
 
     def __str__(self) -> str:
-        return f"{self.load} {self.size} on {self.store}" + (f", {self.nodes} nodes" if self.nodes > 1 else "")
+        nodes = f", {self.nodes} nodes" if self.nodes > 1 else ""
+        connections = f", {self.connections} connections" if self.connections != Cell.connections else ""
+        return f"{self.load} {self.size} on {self.store}{nodes}{connections}"
 
 
 class CellRuns:
@@ -62,4 +65,4 @@ def _run_once(program: pathlib.Path, cell: Cell) -> dict[str, Any]:
     with tempfile.TemporaryDirectory(prefix="quern-service-", dir=os.environ.get("TMPDIR", "/var/tmp"), ignore_cleanup_errors=True) as folder:
         os.chmod(folder, 0o711)  # for root, PostgreSQL runs as another user
         numbers = (cell.nodes, cell.size, round(cell.seconds * 1000))
-        return programs.read_lines([program, cell.load, cell.store, *map(str, numbers), folder])[0]
+        return programs.read_lines([program, cell.load, cell.store, *map(str, numbers), folder, str(cell.connections)])[0]

@@ -45,6 +45,17 @@ class ServiceTest(Folder):
 
         self.assertEqual((row["median"], row["verdict"]), (None, "missed"))
 
+    def test_plain_sql_counts_with_its_faster_number_of_connections(self) -> None:
+        for fast in (16, 64):
+            with self.subTest(fast):
+                self.program("bench/service/quern_service_bench", f"""[ "$1 $7" = "sql {fast}" ] && n=200 || n=100
+                             printf '{{"rate": %s, "p99_ms": %s, "rows": 5, "kib": 1, "commits": 1}}\\n' $n $n""", "/bin/sh")
+
+                rate, p99, *_ = self.bench("market --products 3", build=self.folder).values()
+
+                self.assertEqual((rate["against"], rate["other"]["values"]), (f"plain SQL on {fast} connections", [200]))
+                self.assertEqual(p99["other"]["values"], [200])
+
     def test_cells_that_do_not_exist_are_refused(self) -> None:
         for words in ("refund", "--store sqlite --nodes 3"):
             self.bench(words, code=2)
