@@ -31,6 +31,7 @@ PARTS = {
     "local": (Part(length="--short --seconds 3600", minutes_max=90),),
     "remote": (Part(length="--short --seconds 1500"),),
     "members": (Part(length="--short --seconds 600"),),
+    "members-instructions": (Part(length="--runs 5"),),
     "delivery": (Part(length="--short"),),
     "http": (Part("--part asks --part streams", "Targets"), Part("--part counters", "Durable counters", folder="counters"),
              Part("--part workflows", "Workflows", folder="workflows")),
