@@ -34,6 +34,28 @@ TEST_F(StateEraserTest, ADeletionIsNoLossForAnyGuardOrDataFolder) {
   EXPECT_EQ(CodeOfClaim(*Start("restarted", {.cluster = "c", .known = before}), "newer"), kOk);
 }
 
+TEST_F(StateEraserTest, GuardsReportEachAcceptanceButNoDeletion) {
+  const auto a = Start("a");
+  const auto b = Start("b");
+  Fill(*a);
+  const auto acceptances = [&] {
+    time_.RunFor(10s);
+    return std::pair(a->acceptances, b->acceptances);
+  };
+
+  ClearAndRetire(*a, "0");
+  EXPECT_EQ(acceptances(), std::pair(0, 0));
+
+  Vanish("1");
+  ASSERT_EQ(CodeOfClaim(*a, "1"), kLost);
+  Accept(*a);
+  ClearAndRetire(*a, "2");
+  EXPECT_EQ(acceptances(), std::pair(1, 1));
+
+  ASSERT_TRUE(Await<Status>([&](auto done) { b->guard->AcceptRestore(5s, done); }).ok());
+  EXPECT_EQ(acceptances(), std::pair(2, 2));
+}
+
 TEST_F(StateEraserTest, ALossAfterADeletionStillShows) {
   const auto a = Start("a");
   Fill(*a);

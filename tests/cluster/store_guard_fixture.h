@@ -62,6 +62,7 @@ class StoreGuardTest : public ::testing::Test {
           plane(*connection) {
       options.cluster = "c";
       options.on_census = [this](const KnownCensus& census) { known = census; };
+      options.on_acceptance = [this] { ++acceptances; };
       options.clock = &test.time_;
       options.random = test.random_.get();
       guard = StoreGuard::Start(plane, *executor, std::move(options));
@@ -76,6 +77,7 @@ class StoreGuardTest : public ::testing::Test {
     std::unique_ptr<EmbeddedControlPlane> connection;
     WatchedPlane plane;
     KnownCensus known;
+    int acceptances = 0;
     std::shared_ptr<StoreGuard> guard;
     std::optional<ControlPlaneStateStore> store;
   };

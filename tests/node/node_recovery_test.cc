@@ -2,6 +2,7 @@
 
 #include <fstream>
 #include <functional>
+#include <future>
 #include <memory>
 #include <sstream>
 #include <string>
@@ -12,6 +13,7 @@
 #include "../cluster/nats/collected_log.h"
 #include "../runtime/temp_folder.h"
 #include "quern/cluster/control_plane_state_catalog.h"
+#include "quern/cluster/internal/store_guards.h"
 #include "quern/cluster/nats_control_plane.h"
 #include "quern/cluster/nats_server.h"
 #include "quern/cluster_node.h"
@@ -35,6 +37,19 @@ struct Tally : Grain<TallyApi> {
                           std::to_string(epoch().incarnation));
   }
   State<int64_t> count{this};
+};
+
+// Counts the calls of one activation, and saves nothing. A call with `true` ends the activation.
+struct GlanceApi : Protocol<int(bool)> {
+  static constexpr std::string_view kKind = "glance";
+};
+struct Glance : Grain<GlanceApi> {
+  int On(const bool& is_last) {
+    if (is_last) DeactivateSoon();
+    return ++calls;
+  }
+  int calls = 0;
+  State<int64_t> unsaved{this};
 };
 
 class NodeRecoveryTest : public ::testing::Test {
@@ -72,6 +87,22 @@ class NodeRecoveryTest : public ::testing::Test {
     return answer.ok() ? *answer : answer.status().ToString();
   }
 
+  static bool HasRecord(StateCatalog& catalog, const GrainId& id) {
+    std::promise<bool> found;
+    catalog.Find(id, 30s, [&](const StatusOr<StoredState>& state) {
+      found.set_value(!state.ok() || !state->epoch.IsZero());
+    });
+    return found.get_future().get();
+  }
+
+  // Makes the node read the census. There is no loss to accept.
+  static void Audit(ClusterNode& node) {
+    std::promise<StatusOr<std::string>> loss;
+    node.system().Service<cluster::internal::StoreGuards>().All().at(0)->AcceptLoss(
+        30s, [&](const StatusOr<std::string>& accepted) { loss.set_value(accepted); });
+    EXPECT_EQ(loss.get_future().get(), StatusOr<std::string>(""));
+  }
+
   int replacements_ = 0;
   const TempFolder folder_;
   cluster::CollectedLog log_;
@@ -93,6 +124,32 @@ TEST_F(NodeRecoveryTest, AClusterRefusesLostGrainsUntilABackupIsImported) {
   WithCatalog([&](StateCatalog& catalog) { ASSERT_TRUE(ImportStates(backup, catalog).ok()); });
   EXPECT_EQ(Add(*node, "new"), "1 in incarnation 2");
   EXPECT_EQ(Add(*node), "2 in incarnation 2");
+}
+
+TEST_F(NodeRecoveryTest, AnImportEndsTheActivationsButARetiredRecordDoesNot) {
+  ClusterNodeOptions options = Options();
+  options.kinds.push_back(KindOf<Glance>());
+  options.lease = 20s;
+  const auto node = ClusterNode::Start(options).value();
+  const auto kept = node->Grain<GlanceApi>("kept");
+  ASSERT_EQ(kept.Ask(false, 30s).value(), 1);
+
+  ASSERT_EQ(node->Grain<GlanceApi>("ended").Ask(true, 30s).value(), 1);
+  WithCatalog([](StateCatalog& catalog) {
+    const Time end = SystemClock().Now() + 60s;
+    while (HasRecord(catalog, GrainId("glance", "ended"))) ASSERT_LT(SystemClock().Now(), end);
+  });
+  Audit(*node);
+  EXPECT_EQ(kept.Ask(false, 30s).value(), 2);
+
+  ASSERT_EQ(Add(*node), "1 in incarnation 1");  // an empty backup restores nothing
+  WithCatalog([](StateCatalog& catalog) {
+    std::stringstream backup;
+    ASSERT_TRUE(ExportStates(catalog, backup).ok());
+    ASSERT_TRUE(ImportStates(backup, catalog).ok());
+  });
+  Audit(*node);
+  EXPECT_EQ(kept.Ask(false, 30s).value(), 1);
 }
 
 TEST_F(NodeRecoveryTest, OnlyAnImportOfAllKindsIntoAnEmptyServerSatisfiesTheDataFolder) {

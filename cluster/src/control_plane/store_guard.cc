@@ -90,6 +90,14 @@ class AuditingGuard final : public StoreGuard {
     Executor::TimerId timer = 0;
   };
 
+  struct Acceptance {
+    uint64_t id = 0;  // of the store; 0 until it is verified
+    uint64_t incarnation = 0;
+    uint64_t revision = 0;
+
+    bool operator==(const Acceptance&) const = default;
+  };
+
   static Accepted StatusOnly(Done done) {
     return [done = std::move(done)](const StatusOr<std::string>& end) { done(end.status()); };
   }
@@ -214,7 +222,7 @@ class AuditingGuard final : public StoreGuard {
     for (const Waiter& waiter : TakeWaiters(last_served)) Fail(waiter);
   }
 
-  // Shows the result of an audit in the log, in health() and to `on_census`.
+  // Shows the result of an audit in the log, in health() and to the callbacks of the options.
   void Publish(const std::string& accepted) {
     const v1::StateCensus& census = audit_.known();
     const bool fails =
@@ -227,12 +235,22 @@ class AuditingGuard final : public StoreGuard {
     }
     LogChanges(before, now, accepted);
     const KnownCensus known{census.id(), census.round(), census.records()};
-    if (failing_since_ || !now.loss.empty() || known == published_) return;
+    if (failing_since_ || !now.loss.empty()) return;
+    ReportAcceptance(census);
+    if (known == published_) return;
     if (std::exchange(published_, known).id != known.id) {
       options_.logger->Log(LogLevel::kInfo, "the store of grain state is verified",
                            {{options_.name + "_id", CensusIdText(known.id)}});
     }
     if (options_.on_census) options_.on_census(known);
+  }
+
+  // A new round shows no acceptance, because each deletion begins one. The revisions of a rebuilt store
+  // may repeat, but it has another id or incarnation.
+  void ReportAcceptance(const v1::StateCensus& census) {
+    const Acceptance now{census.id(), census.incarnation(), census.accepted_revision()};
+    const Acceptance before = std::exchange(last_acceptance_, now);
+    if (before.id != 0 && before != now && options_.on_acceptance) options_.on_acceptance();
   }
 
   void LogChanges(const StoreHealth& before, const StoreHealth& now, const std::string& accepted) {
@@ -273,6 +291,7 @@ class AuditingGuard final : public StoreGuard {
   std::optional<Time> failing_since_;
   std::string last_error_ = kNoAnswer;
   KnownCensus published_;
+  Acceptance last_acceptance_;
   support::Backoff backoff_{kStoreBackoffMin, kCensusLag};
 };
 

@@ -77,13 +77,9 @@ StatusOr<std::shared_ptr<cluster::StoreGuard>> NodeGuards::Start(cluster::Contro
     }
     guarded.file = *std::move(file);
     options.known = guarded.file->found();
+    options.on_census = std::bind_front(&CensusFile::Keep, guarded.file.get());
   }
-  options.on_census = [this, file = guarded.file.get(),
-                       last = cluster::KnownCensus()](const cluster::KnownCensus& census) mutable {
-    if (file != nullptr) file->Keep(census);
-    if (last.id != 0 && (last.id != census.id || last.round != census.round)) lost_values_.Drop();
-    last = census;
-  };
+  options.on_acceptance = [this] { lost_values_.Drop(); };
   guarded.guard = cluster::StoreGuard::Start(plane, thread, std::move(options));
   return guarded_.emplace_back(std::move(guarded)).guard;
 }

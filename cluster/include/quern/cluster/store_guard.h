@@ -50,6 +50,9 @@ struct StoreGuardOptions {
   Clock* clock = &SystemClock();
   Random* random = &SystemRandom();
   Logger* logger = &NullLogger();
+  // Is called when any guard has accepted a loss or a restore since this one first verified the store.
+  // It must not block.
+  std::function<void()> on_acceptance = nullptr;
 };
 
 struct StoreHealth {
