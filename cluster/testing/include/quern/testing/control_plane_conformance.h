@@ -431,13 +431,20 @@ TEST_P(ControlPlaneConformance, AfterAnInterruptionAWatchResumesOrReportsAGap) {
   harness_->Interrupt();
   ASSERT_TRUE(log.Await("done", resumes ? 1 : 2)) << log.Text();
 
-  // A read shows that the plane has reconnected.
-  ASSERT_TRUE(calls.Get("c.a").ok());
-  const CasResult created = calls.Create("c.b", "1");
+  // A read shows that the plane has reconnected. While a replicated store elects its leaders, the
+  // plane may move to another server, which fails the read and causes a further gap.
+  for (size_t listings = 3; !calls.Get("c.a").ok(); ++listings) {
+    ASSERT_TRUE(log.Await("done", listings)) << log.Text();
+  }
+  const auto writer = harness_->Connect();
+  const CasResult created = ControlPlaneCalls(*writer).Create("c.b", "1");
   EXPECT_STREQ(OutcomeName(created.outcome), "applied") << created.detail;
   EXPECT_TRUE(log.Await("put c.b=1"));
-  EXPECT_EQ(log.Text(), resumes ? "put c.a=1; done; put c.b=1"
-                                : "put c.a=1; done; gap; put c.a=1; done; put c.b=1");
+  const std::string text = log.Text();
+  const std::string before =
+      resumes ? "put c.a=1; done; " : "put c.a=1; done; gap; put c.a=1; done; ";
+  const bool has_moved = !resumes && text.starts_with(before + "gap");
+  EXPECT_TRUE(has_moved || text == before + "put c.b=1") << text;
 }
 
 TEST_P(ControlPlaneConformance, WritesAreLinearizableAcrossInterruptions) {
