@@ -1,4 +1,4 @@
-"""The instructions that each feature adds to a message: about a minute, and the machine need not be quiet.
+"""The instructions that each feature adds to a message: about a minute. It needs one free core, because a stall of 100 ms passivates some actors.
 
 `./dev bench features` times the same workloads, without verdicts.
 """
