@@ -12,6 +12,7 @@ from unittest import mock
 
 from suite_kit import SUITE, Folder, results_of
 
+import earlier  # noqa: E402
 import fingerprint  # noqa: E402
 import main  # noqa: E402
 import programs  # noqa: E402
@@ -140,6 +141,11 @@ class SavesTest(unittest.TestCase):
         saves = GROUPS["saves"].load()
         loads = ("1,000 grains, 256 callers", "10,000 grains, 256 callers")
         runs = programs.Runs([{"name": f"PostgreSQL; 1; {load}", "per_second": 9} for load in loads])
+        # One earlier ratio reaches the target of 3 x and one misses it, whatever the published ones are.
+        commit = next(iter(earlier._DATA["commits"]))
+        medians = {f"saves of {grains} grains": {"rate": {"Pekko, event-sourced": {"commit": commit, "peer": 1, "quern": ratio}}}
+                   for grains, ratio in (("1,000", 4), ("10,000", 2))}
+        self.enterContext(mock.patch.dict(earlier._DATA["medians"], medians))
 
         for absent, expected in (("none", ["met", "met"]), ("Pekko", ["not measured", "missed"]), ("workerd", ["not measured"] * 2)):
             peers = [Row(f"{title}: {load}", "saves/s", Figure(trouble="fails") if absent in title else of([1]))
