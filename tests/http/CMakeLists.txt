@@ -1,7 +1,7 @@
 # The HTTP port: JSON, idempotency keys, and real nodes that are called over HTTP.
 quern_cc_test(
   NAME quern_http_test
-  SRCS json_test.cc keyed_call_test.cc ${PROJECT_SOURCE_DIR}/http/fuzz/call_fuzz.cc ../examples/service_test.cc
+  SRCS json_test.cc keyed_call_test.cc listener_test.cc ${PROJECT_SOURCE_DIR}/http/fuzz/call_fuzz.cc ../examples/service_test.cc
   DEPS quern::node quern::runtime_testing Boost::headers)
 target_include_directories(quern_http_test PRIVATE ${PROJECT_SOURCE_DIR}/http/fuzz ../runtime)
 quern_include_sources(quern_http_test http web)

@@ -55,11 +55,11 @@ Listener::Listener(std::vector<asio::io_context*> loops, Fd fd, HttpClient::List
       pause_(*loops_.front()),
       kind_(kind),
       make_stream_(std::move(make_stream)),
-      logger_(logger) {
-  const auto open = std::make_shared<std::atomic<size_t>>(0);
+      logger_(logger),
+      connections_max_(options.connections_max) {
   for (asio::io_context* loop : loops_) {
     const asio::steady_timer opens_descriptors(*loop);  // Asio would throw later if it got none
-    connections_.push_back(std::make_shared<ConnectionSet>(options, handler, open));
+    connections_.push_back(std::make_shared<ConnectionSet>(options, handler, open_));
   }
   AwaitConnection();
 }
@@ -67,8 +67,7 @@ Listener::Listener(std::vector<asio::io_context*> loops, Fd fd, HttpClient::List
 // Closing a listener resets the connections in its queue (tcp_close() in net/ipv4/tcp.c), and their
 // clients could not know that nothing has run. So those are accepted first.
 void Listener::Close() {
-  for (Fd fd = AcceptOne(); fd.valid(); fd = AcceptOne())
-    HandOver(std::move(fd), accepted_++, /*tries=*/1);
+  for (Fd fd = AcceptOne(); fd.valid(); fd = AcceptOne()) Place(std::move(fd), /*tries=*/1);
   error_code ignored;
   socket_.close(ignored);
 }
@@ -87,6 +86,10 @@ Fd Listener::AcceptOne() {
 void Listener::Accept() {
   constexpr Duration kPauseWithoutDescriptors = std::chrono::milliseconds(100);
   if (!socket_.is_open()) return;
+  // At the limit, connections are placed in the order of their arrival. Otherwise those of a thread
+  // that lags would displace newer ones, and would hold any number of descriptors until then.
+  awaits_placing_ = placing_ != 0 && *open_ + placing_ >= connections_max_;
+  if (awaits_placing_) return;
   Fd fd = AcceptOne();
   if (!fd.valid() && errno == EAGAIN) return AwaitConnection();
   const bool aborted = !fd.valid() && errno == ECONNABORTED;
@@ -96,19 +99,28 @@ void Listener::Accept() {
   pause_.async_wait([this](const error_code& closed) {
     if (!closed) Accept();
   });
-  if (fd.valid()) HandOver(std::move(fd), accepted_++, loops_.size());
+  if (fd.valid()) Place(std::move(fd), loops_.size());
+}
+
+void Listener::Place(Fd fd, size_t tries) {
+  ++placing_;
+  HandOver(std::move(fd), accepted_++, tries);
 }
 
 void Listener::HandOver(Fd fd, size_t loop, size_t tries) {
   loop %= loops_.size();
   asio::post(*loops_[loop], [this, fd = std::move(fd), loop, tries]() mutable {
-    Serve(std::move(fd), loop, tries);
+    const bool has_room = connections_[loop]->MakeRoom();
+    if (!has_room && tries > 1) return HandOver(std::move(fd), loop + 1, tries - 1);
+    if (has_room) Serve(std::move(fd), loop);
+    asio::post(*loops_.front(), [this] {
+      --placing_;
+      if (awaits_placing_) Accept();
+    });
   });
 }
 
-void Listener::Serve(Fd fd, size_t loop, size_t tries) {
-  if (!connections_[loop]->MakeRoom())
-    return tries > 1 ? HandOver(std::move(fd), loop + 1, tries - 1) : void();
+void Listener::Serve(Fd fd, size_t loop) {
   HttpClient client = Describe(fd.get());
   client.loop = loop;
   client.holder =

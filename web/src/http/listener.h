@@ -4,6 +4,7 @@
 #ifndef QUERN_WEB_SRC_HTTP_LISTENER_H_
 #define QUERN_WEB_SRC_HTTP_LISTENER_H_
 
+#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <vector>
@@ -35,8 +36,9 @@ class Listener {
   remoting::Fd AcceptOne();
   void Accept();
   // `tries` counts the threads that may still make room.
+  void Place(remoting::Fd fd, size_t tries);
   void HandOver(remoting::Fd fd, size_t loop, size_t tries);
-  void Serve(remoting::Fd fd, size_t loop, size_t tries);
+  void Serve(remoting::Fd fd, size_t loop);
   void LogFailure(int error);
   HttpClient Describe(int fd) const;
 
@@ -48,7 +50,11 @@ class Listener {
   const StreamMaker make_stream_;
   std::vector<std::shared_ptr<ConnectionSet>> connections_;  // they outlive the listener
   Logger& logger_;
+  const size_t connections_max_;
+  const std::shared_ptr<std::atomic<size_t>> open_ = std::make_shared<std::atomic<size_t>>(0);
   size_t accepted_ = 0;
+  size_t placing_ = 0;           // accepted, but not yet served or dropped by a thread
+  bool awaits_placing_ = false;  // nothing else will call Accept()
   Time next_log_ = Time::min();
 };
 
