@@ -458,8 +458,7 @@ void Activation::Deactivate(Turn& turn, Status* why) {
   }
 }
 
-// The order matters: first stop accepting messages, then end the grain, then hand back what is left
-// in the mailbox.
+// The order matters: stop accepting messages, end the grain, then hand back its remaining messages.
 TurnResult Activation::End(Turn& turn, Status why, bool gives_way) {
   if (lock_ != nullptr) lock_->Break();
   ActivationEnd end{.why = std::move(why),
@@ -480,6 +479,7 @@ TurnResult Activation::End(Turn& turn, Status why, bool gives_way) {
   }
   end.refused_by_grain = object_.refused();
   end.gave_way = gives_way;
+  CellPtr<GrainProxyCell> proxy;
   Close(turn, [&](Envelope* envelope) {
     // A tick belongs to this activation only. Routing it again would reactivate the grain.
     if (IsTick(*envelope)) {
@@ -487,7 +487,7 @@ TurnResult Activation::End(Turn& turn, Status why, bool gives_way) {
     } else if (gives_way && envelope->is_ask() && envelope->ask_state != 0) {
       CountRefused(*envelope);
       DropEnvelope(envelope, end.why);
-    } else if (LabelUnhandled(*this, envelope)) {
+    } else if (LabelUnhandled(*this, envelope, proxy)) {
       if (!end.was_active && !gives_way && !StopRequested()) CountRefused(*envelope);
       end.unhandled.push_back(envelope);
     }

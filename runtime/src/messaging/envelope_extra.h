@@ -57,7 +57,7 @@ class EnvelopeExtra : public InBlock {
   Headers headers;
   Credit credit;                    // of a message from a peer
   const WireEntry* wire = nullptr;  // encodes the message and its reply
-  CellPtr<Cell> target;  // set if the message was sent on this node; keeps the system alive
+  CellPtr<Cell> target;  // a ProxyCell, if it was sent on this node; keeps the system alive
   std::vector<std::string> call_chain;  // paths; see RemoteMessage::call_chain()
   // The bytes of a message from a peer, if they have fields that this program lacks. It is forwarded
   // as those.
