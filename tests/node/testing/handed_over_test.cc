@@ -21,7 +21,7 @@ struct Sum : Grain<SumApi> {
   StatusOr<int> On(const int& number) {
     return sum.Update([&](int& value) { return value += number; });
   }
-  int On(const bool&) const { return -1; }
+  int On(const bool&) { return -1; }
   void On(const Nap&) const { SleepFor(1s).IgnoreError(); }
   State<int> sum{this};
 };
