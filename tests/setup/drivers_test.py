@@ -73,6 +73,14 @@ class DriversTest(Machine):
         self.assertTrue(names)
         self.assertLessEqual(set(names), set(words))
 
+    def test_asking_for_help_builds_nothing(self) -> None:
+        self.write(**{"cmake.log": ""})
+
+        for command in ("test --help", "test --preset asan -h", "build --help", "sanitize --help", "faults pause --help", "fuzz -h"):
+            self.assertIn("Usage: ./dev COMMAND", self.call(f"./dev {command}"))
+        self.assertEqual(self.lines("cmake.log"), [])
+        self.assertFalse((self.root / "calls").exists())
+
     def test_a_wrong_argument_of_a_benchmark_builds_nothing(self) -> None:
         self.write(**{"cmake.log": ""})
 

@@ -19,10 +19,6 @@ transactions_storm() {
 cmd_faults() {
   local -a servers=()
   local server broken=""
-  if [[ " $* " == *" --help "* || " $* " == *" -h "* ]]; then
-    usage
-    return
-  fi
   if [[ " $* " == *" --list "* ]]; then
     python3 -B tests/integration/main.py --list
     return
