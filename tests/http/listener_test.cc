@@ -1,4 +1,4 @@
-// The limit on the connections of a server with several threads.
+// The listener of an HTTP port: its limit on connections, and its answers before the port is open.
 
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -12,7 +12,10 @@
 #include <gtest/gtest.h>
 
 #include "http/http_server.h"
+#include "quern/admin/http_port.h"
+#include "quern/http.h"
 #include "quern/remoting/internal/socket.h"
+#include "quern/runtime/system.h"
 
 namespace quern::admin {
 namespace {
@@ -81,6 +84,19 @@ TEST(HttpListenerTest, TheConnectionsOfALaggingThreadDoNotDisplaceNewerOnes) {
       EXPECT_EQ(StatusOfARequest(clients[i]), "HTTP/1.1 200") << i;
     }
   }
+}
+
+TEST(HttpListenerTest, AClosedPortGives503UntilItIsOpened) {
+  System system({.name = "test"});
+  const auto port =
+      HttpPort::StartClosed(system, {.listen = "127.0.0.1:0", .expose = {ExposeFile("/", "page")}});
+  ASSERT_TRUE(port.ok()) << port.status();
+
+  const std::string before = StatusOfARequest(ConnectTo((*port)->address()));
+  (*port)->Open();
+
+  EXPECT_EQ(before, "HTTP/1.1 503");
+  EXPECT_EQ(StatusOfARequest(ConnectTo((*port)->address())), "HTTP/1.1 200");
 }
 
 }  // namespace

@@ -13,6 +13,7 @@ import { eventually, start } from '../dashboard/processes.js';
 
 const PROGRAM = join(process.argv[2], 'samples/shop/shop');
 const LIVE_MS = 15_000;
+const STARTING = 'this node is starting: try another one'; // with the status 503, from binding the port until the node has joined
 
 let browser, data, node, url;
 const tabs = [];
@@ -128,6 +129,18 @@ describe('The page of the shop', () => {
     assert.match(tab.faults.splice(0).join(), /ERR_FAILED/);
   });
 
+  it('repeats a call that a starting node has refused', async () => {
+    const tab = await open('frank');
+    const refusal = { error: { code: 'UNAVAILABLE', message: STARTING, source: 'quern' } };
+    await tab.route(/Deposit/, (route) => route.fulfill({ status: 503, json: refusal }), { times: 1 });
+
+    await deposit(tab);
+
+    await shows(tab, '#balance', /^€20\.00$/);
+    assert.equal(await tab.locator('#problem').innerText(), '');
+    assert.match(tab.faults.splice(0).join(), /status of 503/);
+  });
+
   it('fits a phone and a desktop, in both themes', async () => {
     const backgrounds = new Set();
     for (const [colorScheme, width] of [['light', 1100], ['dark', 390]]) {
@@ -150,6 +163,8 @@ describe('The page of the shop', () => {
 
   it('continues after its node was killed', async () => {
     const watcher = await open('dana');
+    const refusals = [];
+    watcher.on('response', (response) => response.status() >= 400 && refusals.push(response));
 
     await node.stop('SIGKILL');
     await watcher.getByText('Reconnecting').waitFor();
@@ -158,7 +173,8 @@ describe('The page of the shop', () => {
     await deposit(await open('dana'));
 
     await shows(watcher, '#balance', /^€20\.00$/);
-    assert.deepEqual(watcher.faults.splice(0).filter((fault) => !/net::ERR_/.test(fault)), []);
+    for (const refusal of refusals) assert.equal((await refusal.json()).error.message, STARTING);
+    assert.deepEqual(watcher.faults.splice(0).filter((fault) => !/net::ERR_|status of 503/.test(fault)), []);
   });
 
   it('refunds an order of the market', async () => {
