@@ -1,5 +1,6 @@
-// Chromium, as the browser test drives it.
+// Chromium, as the browser tests drive it.
 
+import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -38,6 +39,19 @@ export async function openTab(browser, url, options = {}) {
   await tab.goto(url);
   return tab;
 }
+
+// Returns the faults of a tab that do not match `expected`. Chromium itself reports each HTTP error in the console.
+export const unexpected = (tab, expected) => tab.faults.splice(0).filter((fault) => !expected.test(fault));
+
+// Waits until a tab has sent so many further requests, and returns them.
+export async function nextCalls(tab, count) {
+  const first = tab.calls.length;
+  await eventually(() => assert.ok(tab.calls.length >= first + count));
+  return tab.calls.slice(first);
+}
+
+// Returns the value of a term in the panel at the side.
+export const factOf = (tab, term) => tab.locator(`.panel dt:text-is("${term}") + dd`).innerText();
 
 // Returns the rows of the table in a card, each as an object by the titles of the columns.
 export function rowsOf(tab, card) {

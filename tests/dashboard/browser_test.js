@@ -6,18 +6,16 @@
 // With --picture, the test waits until the charts are full, and writes docs/images/dashboard.png.
 
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { parseArgs } from 'node:util';
 
-import { launch, launchUndriven, openTab, OUTPUT, ROOT, rowsOf } from './browser.js';
-import { eventually, startCluster, startNode, startProxy } from './processes.js';
+import { factOf, launch, launchUndriven, nextCalls, openTab, OUTPUT, ROOT, rowsOf, unexpected } from './browser.js';
+import { eventually, MARKUP, startCluster, startProxy } from './processes.js';
 
 const { values: flags, positionals: [build] } = parseArgs({ options: { picture: { type: 'boolean' } }, allowPositionals: true });
 
 // These are the constants of shop_node.cc.
-const MARKUP = '<img src=x onerror=alert(1)>&amp;"\'#?%+';
 const CARTS = 601;
 const RING = ['account/eu-bruno', 'account/eu-dana', 'account/us-alice', 'account/us-carol'];
 
@@ -40,23 +38,11 @@ let browser, cluster;
 const tabs = [];
 
 async function open(route = '', options = {}) {
-  const { url = cluster.url, ...rest } = options;
-  tabs.push(await openTab(browser, `${url}#/${route}`, rest));
+  tabs.push(await openTab(browser, `${cluster.url}#/${route}`, options));
   return tabs.at(-1);
 }
 
-// Returns the faults of a tab that do not match `expected`. Chromium itself reports each HTTP error in the console.
-const unexpected = (tab, expected) => tab.faults.splice(0).filter((fault) => !expected.test(fault));
-
-// Waits until a tab has sent so many further requests, and returns them.
-async function nextCalls(tab, count) {
-  const first = tab.calls.length;
-  await eventually(() => assert.ok(tab.calls.length >= first + count));
-  return tab.calls.slice(first);
-}
-
 const totalOf = async (tab, title) => number(await tab.locator('.total', { hasText: title }).locator('b').innerText());
-const factOf = (tab, term) => tab.locator(`.panel dt:text-is("${term}") + dd`).innerText();
 
 describe('The dashboard', () => {
   before(async () => {
@@ -275,35 +261,6 @@ describe('The dashboard', () => {
     assert.equal(await tab.locator('main img').count(), 0);
   });
 
-  it('shows a stored state as text, and reads it only at a click', async (t) => {
-    const node = await startNode(build, { SHOP_WISHES: 'yes', QUERN_ADMIN_WRITABLE: 'yes' });
-    t.after(() => node.stop());
-    const target = `wishes/Zoë /${MARKUP}`;
-    const wish = (text) => eventually(async () => assert.ok((await fetch(`${node.url}api/v1/ask`, {
-      method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ target, message: 'Wish', body: JSON.stringify({ text }) }),
-    })).ok));
-    const tab = await open(`grains?target=${encodeURIComponent(target)}`, { url: node.url });
-    const stored = tab.getByRole('region', { name: 'Stored state' });
-    await stored.getByRole('button', { name: 'Show' }).click();
-    assert.match(await stored.getByRole('alert').innerText(), /has no stored state/);
-    await wish(`${MARKUP}\u202e`);
-
-    await stored.getByRole('button', { name: 'Read again' }).click();
-
-    const json = await stored.locator('pre').innerText();
-    assert.deepEqual([JSON.parse(json), json.includes('\u202e')], [{ all: [{ text: `${MARKUP}\u202e` }] }, false]);
-    assert.deepEqual([await factOf(tab, 'Schema version'), await factOf(tab, 'Marks')], ['3', `${MARKUP}: 1`]);
-    assert.equal(await tab.locator('main img').count(), 0);
-    await nextCalls(tab, 4);
-    assert.equal(tab.calls.filter((url) => url.pathname.endsWith('/state')).length, 2);
-    await tab.screenshot({ path: join(OUTPUT, 'grains-state.png') });
-    await tab.goto(`${node.url}#/grains?target=wishes/other`);
-    await stored.getByRole('button', { name: 'Show' }).waitFor();
-    assert.equal(await stored.locator('pre').count(), 0);
-    assert.deepEqual(unexpected(tab, /status of 404.*state/), []);
-    await tab.goto('about:blank'); // the node stops before the tab is closed
-  });
-
   it('sums the calls of a message over all nodes', async () => {
     const tab = await open('calls');
     const nodes = (await eventually(() => cluster.api('overview'))).nodes.map((node) => node.name);
@@ -316,58 +273,6 @@ describe('The dashboard', () => {
       assert.match(`${row.Message} ${row['Calls/s']} ${row.p99}`, /^Add [1-9]\S* ≤ [\d.]+ (µ|m)?s$/);
     });
     await tab.locator('.chart', { hasText: 'Latency of calls' }).locator('.legend b', { hasText: /[1-9].* (µ|m)?s/ }).waitFor();
-  });
-
-  it('shows the version of the program, the store, and Quern’s own parts only on request', async (t) => {
-    const node = await startNode(build, { SHOP_SCHEDULES: '1', SHOP_WISHES: '1', QUERN_ADMIN_WRITABLE: 'yes', QUERN_APP_VERSION: MARKUP });
-    t.after(() => node.stop());
-    const tab = await open('', { url: node.url });
-    await eventually(async () => assert.equal((await rowsOf(tab, 'Nodes'))[0]['App version'], MARKUP));
-
-    for (const [route, ours, own] of [['actors', 'shop::Shopper', /^quern::/], ['calls', 'cart', /^quern\.schedules$/]]) {
-      await tab.goto(`${node.url}#/${route}`);
-      await tab.getByText(ours, { exact: true }).waitFor();
-      assert.equal(await tab.getByText(own).count(), 0);
-      await tab.getByRole('link', { name: 'With Quern’s own' }).click();
-      await tab.getByText(own).first().waitFor();
-    }
-
-    const legend = tab.locator('.chart', { hasText: 'Latency of the store' }).locator('.legend b');
-    const body = JSON.stringify({ target: 'wishes/a', message: 'Wish', body: '{}' });
-    await eventually(async () => {
-      await fetch(`${node.url}api/v1/ask`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body });
-      assert.match(await legend.innerText(), /[1-9].* (µ|m)?s/);
-    });
-    await tab.screenshot({ path: join(OUTPUT, 'calls-with-store.png') });
-  });
-
-  it('lists a workflow, shows its steps, and cancels it', async (t) => {
-    const node = await startNode(build, { SHOP_SCHEDULES: '1', QUERN_ADMIN_WRITABLE: 'yes' });
-    t.after(() => node.stop());
-    const body = JSON.stringify({ target: 'reminder/a', message: 'Remind', body: JSON.stringify({ what: MARKUP }) });
-    await eventually(async () =>
-      assert.ok((await fetch(`${node.url}api/v1/ask`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body })).ok));
-    const tab = await open('workflows', { url: node.url });
-    await eventually(async () => assert.equal((await rowsOf(tab, 'Workflows'))[0]['Last step'], MARKUP));
-
-    await tab.getByRole('link', { name: 'reminder/a' }).click();
-    await tab.getByText(/^waits \d/).waitFor();
-    await tab.screenshot({ path: join(OUTPUT, 'workflows.png') });
-    await tab.getByRole('button', { name: 'Cancel' }).click();
-
-    await eventually(async () => assert.equal((await rowsOf(tab, 'Workflows'))[0].Phase, 'cancelled'));
-  });
-
-  it('shows no state on a read-only port', async (t) => {
-    const node = await startNode(build, { SHOP_WISHES: 'yes' });
-    t.after(() => node.stop());
-    const tab = await open('grains?target=wishes/a', { url: node.url });
-
-    await tab.getByRole('button', { name: 'Show' }).click();
-
-    assert.match(await tab.getByRole('region', { name: 'Stored state' }).getByRole('alert').innerText(), /QUERN_ADMIN_WRITABLE=yes/);
-    assert.deepEqual(unexpected(tab, /status of 403.*state/), []);
-    await tab.goto('about:blank');
   });
 
   it('explains wrong input in the words of the node', async () => {
@@ -459,34 +364,6 @@ describe('The dashboard', () => {
     assert.equal(first.calls, calls);
     await undriven.activate(id);
     await reaches(first, calls + 2);
-  });
-
-  it('asks for the token behind a proxy, goes stale without its node, and recovers', async (t) => {
-    const env = { QUERN_ADMIN_TOKEN_FILE: join(OUTPUT, 'token') };
-    const token = 'a-token-only-for-this-test-0123456789';
-    writeFileSync(env.QUERN_ADMIN_TOKEN_FILE, `${token}\n`, { mode: 0o600 });
-    let node = await startNode(build, env);
-    const proxy = await startProxy(node.url);
-    t.after(() => Promise.all([node.stop(), proxy.stop()]));
-    const tab = await open('map', { url: proxy.url });
-    const enter = (text) => tab.getByLabel('Token').fill(text).then(() => tab.keyboard.press('Enter'));
-
-    await enter('wrong');
-    await tab.getByText('The node has refused the token.').waitFor();
-    await enter(`\ufeffBearer ${token} `);
-    await tab.locator('a.node').waitFor();
-    await tab.reload();
-    await tab.locator('a.node').waitFor();
-    assert.deepEqual(await tab.evaluate(() => [Object.values(sessionStorage), localStorage.length, document.cookie]), [[token], 0, '']);
-
-    await node.stop('SIGKILL');
-    await tab.getByText(/^Stale since \d\d:\d\d:\d\d/).waitFor();
-    assert.equal(await tab.locator('.stale a.node').count(), 1);
-
-    node = await startNode(build, env);
-    proxy.target = node.url;
-    await tab.getByText('Stale since').waitFor({ state: 'detached' });
-    assert.deepEqual(unexpected(tab, /status of (401|502|503)|ERR_(CONTENT_LENGTH|EMPTY)/), []);
   });
 
   it('names a node that does not answer, and shows its kill on the timeline', async () => {

@@ -9,6 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 
 export const PATIENCE_MS = 90_000;
+export const MARKUP = '<img src=x onerror=alert(1)>&amp;"\'#?%+'; // as in shop_node.cc
 
 // Calls `check` until it no longer throws, and returns its result.
 export async function eventually(check, patienceMs = PATIENCE_MS) {

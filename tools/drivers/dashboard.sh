@@ -27,6 +27,7 @@ cmd_dashboard() {
   say "==> test the dashboard and the shop"
   node --test-reporter=spec tests/dashboard/modules_test.js &&
     node --test-reporter=spec tests/shop/page_test.js "build/$preset" &&
+    node --test-reporter=spec tests/dashboard/single_node_test.js "build/$preset" &&
     node --test-reporter=spec tests/dashboard/browser_test.js "build/$preset" "$@" ||
     fail "tests of the dashboard" "see above; build/dashboard has screenshots" "./dev dashboard"
 }
