@@ -423,6 +423,7 @@ TEST_F(EtcdAbsenceTest, AReconnectOfAQuietWatchDoesNotMakeEtcdReadItsHistory) {
   WhileAbsent([&] {
     Restart();
     Calls(*etcd_.Connect()).Create("c.b", "1");
+    Backup();  // makes etcd commit the writes that it has replayed, which it otherwise does later
     before = AllocatedMegabytes();
   });
 
