@@ -13,6 +13,7 @@ quern_cc_test(
   SRCS
     etcd_conformance_test.cc
     etcd_control_plane_test.cc
+    etcd_history_test.cc
     etcd_node_test.cc
     etcd_test_cluster.cc
     ../../examples/etcd_test.cc
