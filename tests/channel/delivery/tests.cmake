@@ -1,6 +1,7 @@
 quern_cc_test(
   NAME quern_delivery_test
-  SRCS delivery/machines_test.cc delivery/parked_test.cc delivery/property_test.cc delivery/reliable_producer_test.cc
+  SRCS delivery/job_board_test.cc delivery/machines_test.cc delivery/parked_test.cc
+       delivery/property_test.cc delivery/reliable_producer_test.cc
        delivery/work_pool_test.cc
   DEPS quern::channel_actors quern::runtime_testing quern::support)
 
