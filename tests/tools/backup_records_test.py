@@ -7,7 +7,7 @@ import re
 import subprocess
 import unittest
 
-from backup_test import PASSWORD, SERVERS, BackupTest, Bank, ask_jetstream, free_port, listens, states_in
+from backup_harness import PASSWORD, SERVERS, BackupTest, Bank, ask_jetstream, free_port, listens, states_in
 from harness import ENVIRONMENT, PROGRAM, run, until
 
 LEASE = "3s"

@@ -4,7 +4,7 @@ import contextlib
 import sqlite3
 import unittest
 
-from backup_test import SERVERS, BackupTest
+from backup_harness import SERVERS, BackupTest
 from harness import SANITIZED, until
 
 BOXES = 10_000 if SANITIZED else 100_000  # the latter is more than one commit of an import holds

@@ -8,7 +8,7 @@ import json
 import pathlib
 import unittest
 
-from backup_test import SERVERS, BackupTest, free_port
+from backup_harness import SERVERS, BackupTest, free_port
 from harness import run, until
 
 STREET = "17 Secret Marker Road"

@@ -12,7 +12,7 @@ import subprocess
 import threading
 import unittest
 
-from backup_test import SERVERS, BackupTest
+from backup_harness import SERVERS, BackupTest
 from harness import ENVIRONMENT, PATIENCE, PROGRAM
 
 ACCOUNTS = 600  # with wide notes, more than one batch

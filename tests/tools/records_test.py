@@ -14,7 +14,7 @@ import urllib.parse
 from collections.abc import Callable
 from typing import Any
 
-from backup_test import PASSWORD, SERVERS, BackupTest, Bank
+from backup_harness import PASSWORD, SERVERS, BackupTest, Bank
 from harness import PATIENCE, run, until
 
 GARBAGE = b"\xff\xff"

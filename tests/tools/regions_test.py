@@ -11,7 +11,7 @@ import subprocess
 import sys
 import unittest
 
-from backup_test import BackupTest, Servers, free_port
+from backup_harness import BackupTest, Servers, free_port
 from harness import ENVIRONMENT, NODE_PROGRAM, PATIENCE, PROGRAM, run, until
 
 sys.argv.insert(1, PROGRAM)

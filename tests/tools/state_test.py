@@ -12,7 +12,7 @@ import unittest
 import urllib.error
 import urllib.request
 
-from backup_test import SERVERS, BackupTest, free_port
+from backup_harness import SERVERS, BackupTest, free_port
 from harness import CommandTest, FakeNode, run, until
 
 ODD_KEYS = ("a/b//c", "100%", "%2F", " two  words ", "Zoë 名前", "a.b*>", "?x=1&y#z+")
