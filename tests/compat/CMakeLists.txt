@@ -65,3 +65,4 @@ endif()
 
 add_subdirectory(ffa97f91)
 add_subdirectory(0d90d340)
+add_subdirectory(f4bfc071)

@@ -17,6 +17,8 @@ def has_rows(database: str) -> bool:
 
 class StoresTest(unittest.TestCase):
     maxDiff = None
+    data = DATA
+    began_with_rows = False
     levels: tuple[int, ...] = (0, 4, 5, 5, 0)  # the final level of each start; 5 gives a database rows
 
     def setUp(self) -> None:
@@ -24,11 +26,11 @@ class StoresTest(unittest.TestCase):
         self.sqlite = str(self.world.folder / "sqlite/state.db")
 
     def unpack(self, name: str) -> None:
-        with tarfile.open(DATA / f"{name}.tar.xz") as archive:
+        with tarfile.open(self.data / f"{name}.tar.xz") as archive:
             archive.extractall(self.world.folder)
 
     def expand(self, name: str) -> str:
-        (self.world.folder / name).write_bytes(lzma.decompress((DATA / f"{name}.xz").read_bytes()))
+        (self.world.folder / name).write_bytes(lzma.decompress((self.data / f"{name}.xz").read_bytes()))
         return name
 
     def check_waiting_work(self, bank: Bank) -> None:
@@ -86,7 +88,7 @@ class StoresTest(unittest.TestCase):
                 bank.ask("auditor/main", "Steer", action="Rebuild" if restored else "Resume")
             if database:
                 self.check_books(bank, payments, database)
-                await_value(lambda: has_rows(database), restored or 5 in self.levels[:start])
+                await_value(lambda: has_rows(database), restored or self.began_with_rows or 5 in self.levels[:start])
             bank.stop()
         if database:
             self.assertNotEqual(sql(database, "SELECT count(*) FROM grain_row WHERE kind = 'account'"), ["0"])

@@ -83,14 +83,18 @@ def write_sqlite(world: BankWorld) -> None:
     compress(world, "states.export")
 
 
+def dump(world: BankWorld, url: str, cluster: str) -> None:
+    text = world.run("pg_dump", "--no-owner", url)
+    (world.folder / "postgres.sql").write_text(re.sub(r"(?m)^\\(un)?restrict .*\n", "", text))  # an older psql lacks these commands
+    compress(world, "postgres.sql")
+    world.run(TOOL, "backup", f"{cluster}.backup", f"--cluster={cluster}", f"--from={url}")
+    compress(world, f"{cluster}.backup")
+
+
 def write_postgres(world: BankWorld) -> None:
     url = world.postgres()
     fill_and_kill(world, url, f"--state-store={url}")
-    dump = world.run("pg_dump", "--no-owner", url)
-    (world.folder / "postgres.sql").write_text(re.sub(r"(?m)^\\(un)?restrict .*\n", "", dump))  # an older psql lacks these commands
-    compress(world, "postgres.sql")
-    world.run(TOOL, "backup", "bank.backup", "--cluster=bank", f"--from={url}")
-    compress(world, "bank.backup")
+    dump(world, url, "bank")
 
 
 def write_nats(world: BankWorld) -> None:
