@@ -67,16 +67,40 @@ def _write(value: Any, annotation: Any, path: str) -> Any:
         fields = {field.name: _write(getattr(value, field.name), hint, f"{path}.{field.name}") for field, hint in _fields(cls)}
         return {cls.__name__: fields} if len(choices) > 1 else fields
     if isinstance(value, abc.Mapping):
-        item_type = (get_args(annotation) or (Any,))[-1]
-        return {str(_write(key, Any, path)): _write(item, item_type, f"{path}.{key}") for key, item in value.items()}
+        return _write_mapping(value, annotation, path)
     if isinstance(value, (list, tuple, abc.Set)):
         return [_write(item, _element(annotation, i), f"{path}[{i}]") for i, item in enumerate(value)]
-    return _write_scalar(value, path)
+    return _write_scalar(value, choices, path)
 
 
-def _write_scalar(value: object, path: str) -> Any:
+def _write_mapping(value: abc.Mapping[Any, Any], annotation: Any, path: str) -> dict[str, Any]:
+    arguments = get_args(annotation) or (Any,)
+    written: dict[str, Any] = {}
+    for key, item in value.items():
+        name = _write(key, arguments[0], path)
+        if not isinstance(name, (str, int, float)):
+            raise TypeError(_at(path, f"{key!r} cannot be a key: convert it to a string or an integer"))
+        if (name := text_of(name)) in written:
+            raise ValueError(_at(path, f"two keys become {name!r}"))
+        written[name] = _write(item, arguments[-1], f"{path}.{name}")
+    return written
+
+
+def text_of(value: object) -> str:
+    """Returns the text of a string, a number or a UUID. str() would return the name of an enum member that is one."""
+    value = value.value if isinstance(value, enum.Enum) else value
+    return str.__str__(value) if isinstance(value, str) else str(value)
+
+
+def _write_scalar(value: object, choices: list[Any], path: str) -> Any:
     if isinstance(value, enum.Enum):
-        return value.value if isinstance(value, enum.Flag) else value.name
+        # An annotation with the enum itself stands for an enum of C++, whose numbers may differ.
+        is_plain_value = isinstance(value, (str, int, float)) and type(value) not in choices
+        return _write_scalar(value.value, [], path) if is_plain_value or isinstance(value, enum.Flag) else value.name
+    if (choices == [bytes] and isinstance(value, str)) or (choices == [str] and isinstance(value, (bytes, bytearray, memoryview))):
+        raise TypeError(_at(path, f"a {type(value).__name__} is no {choices[0].__name__}: call encode() or decode()"))
+    if choices == [date] and isinstance(value, datetime):
+        value = value.date()  # its day in UTC may be another
     if isinstance(value, float) and not math.isfinite(value):
         return "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
     if isinstance(value, (int, float, str)):

@@ -17,7 +17,7 @@ from urllib.parse import quote, urlencode
 import httpx
 
 from ._errors import BadReply, Error
-from ._json import from_json, to_json
+from ._json import from_json, text_of, to_json
 from ._policy import Retries, Rotation, failure_of_exception, failure_of_response
 
 CONNECT_TIMEOUT = 3.0
@@ -106,7 +106,7 @@ class Service:
             raise TypeError(f"there is no option {min(unknown)}; there are {', '.join(CallOptions.__annotations__)}")
         if not isinstance(key, (str, int, uuid.UUID)):
             raise TypeError(f"the key of a grain is a string or an integer, not {key!r}")
-        kind_part, key_part, message_part = (quote(str(part), safe="") for part in (kind, key, message))
+        kind_part, key_part, message_part = (quote(text_of(part), safe="") for part in (kind, key, message))
         is_in_query = key_part in ("", ".", "..")  # clients and proxies remove such segments from a path
         path = f"{kind_part}/{message_part}?key={key_part}" if is_in_query else f"{kind_part}/{key_part}/{message_part}"
         headers = {**options.get("headers", {}), "Content-Type": "application/json", "Accept": "application/json"}
@@ -115,7 +115,7 @@ class Service:
         if options.get("max_age"):
             headers["Cache-Control"] = f"max-age={_seconds('max_age', options['max_age']):g}"
         given = options.get("idempotency_key")
-        once = None if given is None or given is False else str(uuid.uuid4() if given is True else given)
+        once = None if given is None or given is False else text_of(uuid.uuid4() if given is True else given)
         if once == "":
             raise ValueError("idempotency_key is empty: pass True to have one generated")
         if once is not None:  # the node removes one pair of quotes, and HTTP the blanks outside them
@@ -127,7 +127,10 @@ class Service:
     def _subscription(self, topic: str | Sequence[str]) -> Call:
         headers = self._headers | {b"accept": b"text/event-stream"}
         retries = self._retries(self._timeout, may_repeat=True)
-        path = "topics/" + quote(topic, safe="") if isinstance(topic, str) else "topics?" + urlencode([("topic", name) for name in topic])
+        if isinstance(topic, str):
+            path = "topics/" + quote(topic, safe="")
+        else:
+            path = "topics?" + urlencode([("topic", text_of(name)) for name in topic])
         return Call(f"topics/{topic}", path, headers, None, None, self._rotation, retries)
 
     def _retries(self, timeout: float, *, may_repeat: bool) -> Retries:

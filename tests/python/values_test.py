@@ -6,18 +6,27 @@ import pathlib
 import sys
 import unittest
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta, timezone
+from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from typing import NewType, Optional, Union
 
 import quern
 from quern import from_json, to_json
 from quern._events import EventParser
+from quern._service import Service
 
 
 class Color(enum.Enum):
     RED = 0
     DARK_GREEN = 1
+
+
+class Language(str, enum.Enum):
+    GERMAN = "de"
+
+
+class Priority(enum.IntEnum):
+    HIGH = 7
 
 
 @dataclass
@@ -67,6 +76,31 @@ class ValuesTest(unittest.TestCase):
         self.assertEqual(from_json(["1.500s", 1.5], list[timedelta]), [timedelta(seconds=1.5)] * 2)
         self.assertTrue(math.isnan(from_json("NaN", float)))
         self.assertEqual(from_json({"requestId": "7", "newer": 1, "parts": [{}]}, Order), Order(7, parts=[Order()]))
+
+    def test_a_member_that_is_a_string_or_a_number_is_sent_as_that_unless_its_enum_is_the_annotation(self):
+        for annotation, value, text in (
+            (str, Language.GERMAN, "de"),
+            (Optional[int], Priority.HIGH, 7),
+            (dict, {Language.GERMAN: [Priority.HIGH], Priority.HIGH: Color.RED}, {"de": [7], "7": "RED"}),
+            (Optional[Language], Language.GERMAN, "GERMAN"),
+            (dict[Priority, list[Language]], {Priority.HIGH: [Language.GERMAN]}, {"HIGH": ["GERMAN"]}),
+        ):
+            with self.subTest(annotation):
+                self.assertEqual(repr(to_json(value, annotation)), repr(text))
+
+    def test_such_a_member_names_the_same_grain_and_call_as_its_value(self):
+        call = Service("localhost")._call("page", Language.GERMAN, "Show", None, {"idempotency_key": Language.GERMAN}, is_tell=False)
+
+        self.assertEqual((call.path, call.idempotency_key), ("page/de/Show", "de"))
+
+    def test_a_datetime_for_a_date_keeps_its_own_day(self):
+        self.assertEqual(to_json(datetime(2026, 3, 4, 0, 30, tzinfo=timezone(timedelta(hours=1))), date), "2026-03-04")
+
+    def test_values_that_would_arrive_as_others_are_refused(self):
+        self.assertRaisesRegex(TypeError, "^number: a bytes is no str", to_json, Card(b"1234"))
+        self.assertRaisesRegex(TypeError, "a str is no bytes", to_json, "text", bytes)
+        self.assertRaisesRegex(ValueError, "^counts: two keys become '1'", to_json, {"counts": {1: 2, "1": 3}})
+        self.assertRaisesRegex(TypeError, "None cannot be a key", to_json, {None: 1})
 
     def test_a_value_without_json_is_refused_with_its_field(self):
         naive = Order(parts=[Order(at=datetime(2026, 3, 4))])
