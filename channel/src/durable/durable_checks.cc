@@ -1,7 +1,10 @@
 #include "quern/channel/internal/durable_checks.h"
 
+#include <algorithm>
+
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_cat.h>
+#include <absl/time/time.h>
 
 namespace quern::durable {
 namespace {
@@ -89,6 +92,28 @@ bool NeedsUnread(const ListQuery& query, const StoreListing& listing, const LogP
   return !position.pattern.empty() && position.saved_at > query.saved_after &&
          listing.records_max != 0 && position.next < listing.end &&
          listing.end - position.next > listing.records_max / 2;
+}
+
+bool IsProtected(const LogPosition& position, const LogSpec& log, WallTime now) {
+  return !position.pattern.empty() &&
+         std::max<Duration>(now - position.saved_at, {}) < log.protect_names_for;
+}
+
+const LogPosition* SlowestProtected(const StoreListing& listing, const LogSpec& log, WallTime now) {
+  const LogPosition* slowest = nullptr;
+  for (const LogPosition& position : listing.positions) {
+    const bool has_unread = std::max(position.unread, listing.first) < listing.end;
+    if (!has_unread || !IsProtected(position, log, now)) continue;
+    if (slowest == nullptr || position.unread < slowest->unread) slowest = &position;
+  }
+  return slowest;
+}
+
+Status HeldBy(std::string_view subscriber, const LogSpec& log) {
+  return absl::ResourceExhaustedError(absl::StrCat(
+      "it is full, and its oldest messages are unread by the subscription ", Quote(subscriber),
+      "; let that read on, or raise the limit of the log. A name that is closed holds the log for ",
+      absl::FormatDuration(absl::FromChrono(log.protect_names_for))));
 }
 
 }  // namespace quern::durable

@@ -187,8 +187,9 @@ class Store final : public DurableStore {
   void Append(const LogSpec& log, DurableRecord record, Duration,
               Done<DurableWrite> done) override {
     const Status valid = FirstError({ValidateTopic(record.topic), CheckValue(record)});
-    Answer(log, valid, done,
-           [record = std::move(record)](MemoryLog& found) { return found.Append(record); });
+    Answer(log, valid, done, [log, record = std::move(record)](MemoryLog& found) {
+      return found.Append(log, record);
+    });
   }
 
   CallId Read(const LogSpec& log, LogQuery query, Duration, Done<LogBatch> done) override {

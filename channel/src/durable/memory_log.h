@@ -27,14 +27,22 @@ class MemoryLog {
         spec_(spec),
         ids_(std::min(spec.retention, durable_limits::kDuplicateWindow)) {}
 
-  DurableWrite Append(DurableRecord record) {
+  // `log` is the caller's, which says for how long names are protected.
+  StatusOr<DurableWrite> Append(const LogSpec& log, DurableRecord record) {
     if (const auto first = ids_.Find(record.id, clock_.Now())) return *first;
+    if (records_.size() >= spec_.records_max) {
+      const StoreListing listing = List({log, clock_.WallNow() - log.protect_names_for});
+      const LogPosition* const slowest = SlowestProtected(listing, log, clock_.WallNow());
+      if (records_.size() >= spec_.records_max && slowest != nullptr && slowest->unread <= first_) {
+        return Explain(HeldBy(slowest->subscriber, log), "durable log", log.name);
+      }
+    }
     const uint64_t sequence = end();
     ids_.Add(record.id, sequence, clock_.Now());
     records_.push_back(
         {.record = std::move(record), .sequence = sequence, .stored_at = clock_.WallNow()});
     Expire();
-    return {.sequence = sequence};
+    return DurableWrite{.sequence = sequence};
   }
 
   LogBatch Read(const LogQuery& query) {

@@ -2,9 +2,6 @@
 
 #include <algorithm>
 
-#include <absl/strings/str_cat.h>
-#include <absl/time/time.h>
-
 #include "local/passing_errors.h"
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/topic_limits.h"
@@ -32,7 +29,9 @@ StatusOr<Duration> LogGuard::Enter(Duration timeout) {
     if (end == channel::WaitEnd::kWoken) return left;
     const absl::MutexLock lock(&mutex_);
     if (!HasRoom() && !findings_.holder.empty() && now < findings_.held_until) {
-      if (waited >= timeout) return Refusal(findings_.holder);
+      if (waited >= timeout) {
+        return durable::Explain(durable::HeldBy(findings_.holder, log_), "durable log", log_.name);
+      }
     } else if (waited >= timeout / 2) {
       ++writing_;
       return left;
@@ -53,16 +52,6 @@ void LogGuard::Leave(const StatusOr<DurableWrite>& written) {
   if (!written.ok()) return;
   last_ = std::max(last_, written->sequence);
   last_in_survey_ = std::max(last_in_survey_, written->sequence);
-}
-
-Status LogGuard::Refusal(const std::string& holder) const {
-  return durable::Explain(absl::ResourceExhaustedError(absl::StrCat(
-                              "it is full, and its oldest messages are unread by the subscription ",
-                              durable::Quote(holder),
-                              "; let that read on, or raise the limit of the log. A name that is "
-                              "closed holds the log for ",
-                              absl::FormatDuration(absl::FromChrono(log_.protect_names_for)))),
-                          "durable log", log_.name);
 }
 
 void LogGuard::NoteSubscription() {
@@ -127,20 +116,19 @@ void LogGuard::OnListed(const StatusOr<StoreListing>& listing, WallTime now) {
 // reader reports a gap. An abandoned one is reported until it is twice as old as any message can be.
 LogGuard::Findings LogGuard::Evaluate(const StoreListing& listing, WallTime now, Time began) const {
   Findings findings;
-  uint64_t oldest = listing.end;
   for (const LogPosition& position : listing.positions) {
-    const Duration unused = std::max<Duration>(now - position.saved_at, {});
-    const uint64_t unread = std::max(position.unread, listing.first);
-    if (position.pattern.empty() || unused >= log_.protect_names_for) {
-      if (position.next < listing.first && unused / 2 < log_.retention &&
-          findings.overtaken.size() < topic_limits::kListedMax) {
-        findings.overtaken.push_back(position.subscriber);
-      }
-    } else if (unread < oldest) {
-      oldest = unread;
-      findings.holder = position.subscriber;
-      findings.held_until = TimeAfter(began, log_.protect_names_for - unused);
+    if (!durable::IsProtected(position, log_, now) && position.next < listing.first &&
+        (now - position.saved_at) / 2 < log_.retention &&
+        findings.overtaken.size() < topic_limits::kListedMax) {
+      findings.overtaken.push_back(position.subscriber);
     }
+  }
+  uint64_t oldest = listing.end;
+  if (const LogPosition* const slowest = durable::SlowestProtected(listing, log_, now)) {
+    const Duration unused = std::max<Duration>(now - slowest->saved_at, {});
+    oldest = std::max(slowest->unread, listing.first);
+    findings.holder = slowest->subscriber;
+    findings.held_until = TimeAfter(began, log_.protect_names_for - unused);
   }
   const uint64_t room = listing.records_max -
                         std::min<uint64_t>(listing.records_max / 4, topic_limits::kLogReserveMax);

@@ -1,5 +1,5 @@
-// The LogGuard keeps the publishers of a hub from pushing unread messages out of the log
-// (docs/internals/durable.md). A survey of the named subscriptions gives the highest sequence that may
+// The LogGuard lets the publishers of a hub wait before the store has to refuse them for unread
+// messages (docs/internals/durable.md). A survey of the named subscriptions gives the highest sequence that may
 // be written, so most publishes need no further call of the store.
 //
 // Thread-safe. Callbacks of the store share it.
@@ -56,7 +56,6 @@ class LogGuard : public std::enable_shared_from_this<LogGuard> {
   bool HasRoom() const ABSL_SHARED_LOCKS_REQUIRED(mutex_) {
     return last_ + writing_ < findings_.sequence_max;
   }
-  Status Refusal(const std::string& holder) const;
 
   const std::shared_ptr<durable::StoreLink> link_;
   const LogSpec log_;

@@ -271,6 +271,35 @@ TEST_P(DurableStoreTest, AReaderLearnsWhatTheLimitsOfALogHaveRemoved) {
   EXPECT_EQ(none.next, 2);
 }
 
+TEST_P(DurableStoreTest, NoNumberOfWritersPushesAnUnreadRecordOfANameOutOfALog) {
+  const auto save = [&](uint64_t next) {
+    const LogPosition position{"audit", next, "t"};
+    ASSERT_THAT(Call<Status>(&DurableStore::SaveSubscriber, log_, position, kPatience), IsOk());
+  };
+  // The log is created by a writer that protects no name, as that of an earlier version is.
+  log_ = {.name = "short", .records_max = 8, .protect_names_for = 0s};
+  for (const char* topic : {"other", "other", "t"}) ASSERT_THAT(Append(topic, "early"), IsOk());
+  log_.protect_names_for = 5min;
+  save(1);
+
+  std::vector<Later<StatusOr<DurableWrite>>> writes(50);
+  for (const auto& write : writes) store_->Append(log_, {"T", "late", "", "t"}, kPatience, write);
+  int stored = 0;
+  for (const auto& write : writes) {
+    const Status status = Await(write).status();
+    stored += status.ok() ? 1 : 0;
+    EXPECT_THAT(status, ::testing::AnyOf(IsOk(), StatusIs(Code::kResourceExhausted,
+                                                          HasSubstr(R"(subscription "audit")"))));
+  }
+
+  EXPECT_EQ(stored, 7);
+  EXPECT_EQ(Seek(WallTime::min()), 3);
+  EXPECT_THAT(Append("t", "next", "id"), StatusIs(Code::kResourceExhausted));
+  save(4);
+  EXPECT_EQ(Append("t", "next", "id").value().sequence, 11);
+  EXPECT_EQ(Seek(WallTime::min()), 4);
+}
+
 TEST_P(DurableStoreTest, AListingHasThePositionsAndTheirFirstUnreadRecords) {
   const auto list = [&] {
     return Call<StatusOr<StoreListing>>(&DurableStore::List, ListQuery{log_}, kPatience).value();

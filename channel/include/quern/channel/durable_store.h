@@ -193,6 +193,8 @@ class DurableStore {
 
   // ---- Logs
 
+  // The stores of Quern refuse a record that would remove an unread one of a protected name. In another
+  // store, publishers keep a reserve for that.
   virtual void Append(const LogSpec& log, DurableRecord record, Duration timeout,
                       Done<DurableWrite> done) = 0;
 

@@ -151,7 +151,7 @@ Status ErrorOf(int code, const std::string& description) {
                                            ": change the limits of the account or the stream");
     case 10104:  // the files of a consumer, as after a change of the server's encryption key
       return absl::FailedPreconditionError(text + ": see the server's log");
-    case 10077:  // storing failed, as in a stream with max_msgs messages
+    case kNotStored:  // storing failed, as in a stream with max_msgs messages
       return absl::ResourceExhaustedError(text);
     case kStoreFull:  // other replicas may have room, and store the record
       return absl::DeadlineExceededError(
@@ -317,6 +317,7 @@ Resource Layout::Records(const LogSpec& log) const {
       Name("log", log.name), replicas_,
       {.expires = true, .drops_oldest = true, .ids_for = durable_limits::kDuplicateWindow},
       {{"max_msgs", Count(log.records_max)},
+       {"discard", log.protect_names_for == Duration::zero() ? "old" : "new"},
        {"max_age", log.retention == Duration::max() ? 0 : log.retention.count()},
        {"duplicate_window", std::min(log.retention, durable_limits::kDuplicateWindow).count()}});
 }
@@ -330,6 +331,14 @@ std::string WithReplicas(const std::string& request, int replicas) {
   json::value config = json::parse(request);
   config.as_object()["num_replicas"] = replicas;
   return json::serialize(config);
+}
+
+std::optional<std::string> DiscardingNew(const std::string& config) {
+  boost::system::error_code malformed;
+  json::value changed = json::parse(config, malformed);
+  if (!changed.is_object() || Text(Field(changed, "discard")) == "new") return std::nullopt;
+  changed.get_object()["discard"] = "new";
+  return json::serialize(changed);
 }
 
 std::optional<std::string> TypeOfQueue(std::string_view description) {
@@ -424,7 +433,10 @@ Answer ParseAnswer(std::string_view text) {
   }
   if (const json::value& error = Field(root, "error"); !error.is_null()) {
     answer.error_code = static_cast<int>(Number(Field(error, "err_code")));
-    answer.error = ErrorOf(answer.error_code, Text(Field(error, "description")));
+    const std::string why = Text(Field(error, "description"));
+    answer.error = ErrorOf(answer.error_code, why);
+    // A failure of the disk has the same code (nats-server, server/store.go, ErrMaxMsgs).
+    answer.is_at_limit = why == "maximum messages exceeded" || why == "maximum bytes exceeded";
     return answer;
   }
   answer.write = {Number(Field(root, "seq")), Field(root, "duplicate") == json::value(true)};

@@ -60,6 +60,8 @@ bool NeedsDescription(std::string_view queue);
 
 // Returns the request that creates a stream, with another number of replicas.
 std::string WithReplicas(const std::string& request, int replicas);
+// Returns the configuration of a stream with the policy to refuse records at its limits, unless it has that already.
+std::optional<std::string> DiscardingNew(const std::string& config);
 
 // Returns the type that the description of a queue's stream names.
 std::optional<std::string> TypeOfQueue(std::string_view description);
@@ -96,6 +98,7 @@ std::optional<JobLease> ParseLease(std::string_view lease);
 
 // Error codes of nats-server (server/errors.json) that callers branch on.
 inline constexpr int kStoreFull = 10023;
+inline constexpr int kNotStored = 10077;
 inline constexpr int kNoMessageFound = 10037;
 inline constexpr int kNoStreamFound = 10059;
 inline constexpr int kMaxBytesRequired = 10113;
@@ -106,9 +109,10 @@ struct Answer {
   // the same, but a write may have been applied. Other codes are final.
   Status error;
   int error_code = 0;
-  DurableWrite write;       // of a publish
-  std::string description;  // of a stream, as all up to `subjects`
-  std::string config;       // JSON
+  bool is_at_limit = false;  // the error says that the stream has max_msgs or max_bytes
+  DurableWrite write;        // of a publish
+  std::string description;   // of a stream, as all up to `subjects`
+  std::string config;        // JSON
   WallTime created{};
   uint64_t replicas = 0;
   bool clustered = false;  // the stream's server is one of several

@@ -12,6 +12,7 @@
 #include "jetstream_format.h"
 #include "jetstream_limits.h"
 #include "jetstream_listing.h"
+#include "jetstream_log_room.h"
 #include "jetstream_pulls.h"
 #include "jetstream_reads.h"
 #include "jetstream_sweeper.h"
@@ -54,6 +55,7 @@ class Store final : public DurableStore {
                                         }});
     pulls_.emplace(*client_, *calls_, clock());
     reads_.emplace(*client_, *calls_, *pulls_, clock(), logger);
+    room_.emplace(*this, *calls_);
     sweeper_.emplace(*client_, *calls_, clock());
     return absl::OkStatus();
   }
@@ -200,7 +202,7 @@ class Store final : public DurableStore {
     const Status valid = FirstError(
         {durable::CheckLog(log), ValidateTopic(record.topic), durable::CheckRecord(record)});
     std::string subject = call->needs[0].name + "." + Tokens(record.topic, false);
-    call->attempt = Writer(std::move(subject), std::move(record), std::move(done));
+    call->attempt = Writer(std::move(subject), std::move(record), std::move(done), 0, {}, log);
     Start(call, valid);
   }
 
@@ -361,7 +363,8 @@ class Store final : public DurableStore {
   // Returns the attempt of a write. Each record has an id for the server, so that it can be repeated.
   std::function<void(const CallPtr&)> Writer(std::string subject, DurableRecord record,
                                              Done<DurableWrite> done, int tries = 0,
-                                             std::string_view reason = {}) {
+                                             std::string_view reason = {},
+                                             const std::optional<LogSpec>& log = {}) {
     const size_t size = record.bytes.size();
     const bool has_id = !record.id.empty();
     Request write{.subject = std::move(subject), .writes = true};
@@ -372,12 +375,14 @@ class Store final : public DurableStore {
       const Status fits = durable::CheckValueSize(
           size, limit - std::min(limit, durable_limits::kRecordOverheadBytes));
       if (!fits.ok()) return calls_->Failed(call, fits);
-      Last(call, write, done, [has_id](const Answer& answer) -> StatusOr<DurableWrite> {
-        if (answer.write.sequence == 0) {
-          return absl::DeadlineExceededError("the outcome is unknown: JetStream names no sequence");
+      const auto stored = [=, this](const Answer& answer) {
+        calls_->Finish(call);
+        if (answer.write.sequence != 0) {
+          return done(DurableWrite{answer.write.sequence, has_id && answer.write.duplicate});
         }
-        return DurableWrite{answer.write.sequence, has_id && answer.write.duplicate};
-      });
+        done(absl::DeadlineExceededError("the outcome is unknown: JetStream names no sequence"));
+      };
+      log.has_value() ? room_->Write(call, *log, write, stored) : calls_->Ask(call, write, stored);
     };
   }
 
@@ -453,6 +458,7 @@ class Store final : public DurableStore {
   std::optional<Calls> calls_;
   std::optional<Pulls> pulls_;
   std::optional<Reads> reads_;
+  std::optional<LogRoom> room_;
   std::optional<Sweeper> sweeper_;
 };
 

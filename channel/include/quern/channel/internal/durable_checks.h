@@ -1,6 +1,6 @@
 // The checks of arguments that all providers of DurableStore share. Users never include this header.
 //
-// Pure functions. Each returns OK or INVALID_ARGUMENT.
+// Pure functions. Each check returns OK or INVALID_ARGUMENT.
 
 #ifndef QUERN_CHANNEL_INTERNAL_DURABLE_CHECKS_H_
 #define QUERN_CHANNEL_INTERNAL_DURABLE_CHECKS_H_
@@ -38,6 +38,13 @@ inline constexpr std::string_view kNotSettled =
 
 // Returns true if a store has to search for LogPosition::unread (ListQuery).
 bool NeedsUnread(const ListQuery& query, const StoreListing& listing, const LogPosition& position);
+
+// Returns true if a full log must keep the unread records of this name.
+bool IsProtected(const LogPosition& position, const LogSpec& log, WallTime now);
+// Returns the protected name with the oldest unread record, or null if none has one.
+const LogPosition* SlowestProtected(const StoreListing& listing, const LogSpec& log, WallTime now);
+// Returns the error of a write that would remove an unread record of that name.
+Status HeldBy(std::string_view subscriber, const LogSpec& log);
 
 }  // namespace quern::durable
 

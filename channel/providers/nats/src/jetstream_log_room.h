@@ -1,0 +1,40 @@
+// LogRoom keeps the limits of a log from removing protected messages (LogSpec::protect_names_for). The
+// stream refuses a record when it is full, and the writer then purges what no name still needs. So the
+// protection holds for any number of writers.
+//
+// For the client's loop.
+
+#ifndef QUERN_CHANNEL_SRC_JETSTREAM_LOG_ROOM_H_
+#define QUERN_CHANNEL_SRC_JETSTREAM_LOG_ROOM_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "jetstream_calls.h"
+
+namespace quern::jetstream {
+
+class LogRoom {
+ public:
+  LogRoom(DurableStore& store, Calls& calls) : store_(store), calls_(calls) {}
+
+  // Sends the write of a call that needs the stream of `log`, and passes the answer to `then` once it is stored.
+  void Write(const CallPtr& call, const LogSpec& log, Request write, const Calls::OnAnswer& then);
+
+ private:
+  // `first` is where the log began at the last refusal of this write, or 0.
+  void Send(const CallPtr& call, const LogSpec& log, const Request& write, uint64_t first,
+            const Calls::OnAnswer& then);
+  void MakeRoom(const CallPtr& call, const LogSpec& log, uint64_t first,
+                const std::function<void(uint64_t first)>& then);
+
+  DurableStore& store_;
+  Calls& calls_;
+  std::map<std::string, Time>
+      refusing_;  // streams, and when they were seen to refuse at their limit
+};
+
+}  // namespace quern::jetstream
+
+#endif  // QUERN_CHANNEL_SRC_JETSTREAM_LOG_ROOM_H_
