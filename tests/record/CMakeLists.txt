@@ -4,7 +4,7 @@ if(NOT TARGET quern_postgres_state_store OR NOT TARGET quern_sqlite_state_store)
 endif()
 quern_cc_test(
   NAME quern_record_test
-  SRCS crash_test.cc formats_test.cc growth_test.cc own_part_test.cc rules_test.cc stored_map_test.cc ../examples/stored_map_test.cc
+  SRCS crash_test.cc formats_test.cc growth_test.cc map_references_test.cc own_part_test.cc rules_test.cc stored_map_test.cc ../examples/stored_map_test.cc
   DEPS quern::postgres_state_store quern::local_postgres quern::sqlite_state_store quern::channel_actors quern::runtime_testing
        PkgConfig::QUERN_PQ absl::strings absl::synchronization
   LABELS integration)

@@ -23,6 +23,7 @@
 #include "quern/runtime/internal/interrupted_tell.h"
 #include "quern/runtime/lifecycle_events.h"
 #include "quern/runtime/logger.h"
+#include "record/record.h"
 #include "scheduler/worker.h"
 
 namespace quern::internal {
@@ -279,6 +280,7 @@ TurnResult Activation::WhileLocked(Turn& turn, Envelope* envelope) {
   }
   turn.output = &object_.output();
   const Failed why = RunCounted(turn, envelope, GrainLock::HandlerOf(*envelope), {}, true);
+  if (object_.has_maps()) object_.record()->parts().OnHandlerEnd(envelope);
   turn.output = nullptr;
   if (why != nullptr) object_.LoseState(*why);
   return object_.state_lost().ok() ? TurnResult::kContinue : EndAlone(turn, object_.state_lost());
@@ -317,9 +319,9 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
     acceptance_.NoteHandled();
     if (why != nullptr) kind_->calls->Fail(message);
   }
-  if (const OutputGate* gate = output_gate(); gate != nullptr && gate->held() >= kHeldOutputsMax) {
-    (void)object_.AwaitHeldSaves();
-  }
+  if (object_.has_maps()) object_.record()->parts().OnHandlerEnd(envelope);
+  const OutputGate* const gate = output_gate();
+  if (gate != nullptr && gate->held() >= kHeldOutputsMax) (void)object_.AwaitHeldSaves();
   turn.output = nullptr;
   if (!tick || kind_->options.ticks_keep_active) idleness_.NoteMessage(turn.worker->now());
   if (why != nullptr) LogFailure(*this, *why);

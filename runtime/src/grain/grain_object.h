@@ -54,6 +54,9 @@ class GrainObject final : public RecordHost {
   // `make` is false.
   ActorTimers* Timers(bool make);
 
+  // Returns true if the record needs to know when a handler has returned.
+  bool has_maps() const { return has_maps_; }
+
   // Holds the gate of the HeldSaves once they exist.
   const std::atomic<OutputGate*>& output() const { return output_; }
 
@@ -61,6 +64,10 @@ class GrainObject final : public RecordHost {
   MailboxCell& cell() const override;
   const GrainOptions& options() const override;
   WallTime WallNow() const override;
+  std::span<const std::byte> object_bytes() const override {
+    return {static_cast<const std::byte*>(instance_.self), instance_.bytes};
+  }
+  void NoteMaps() override { has_maps_ = true; }
   const KindRelease& release() const override;
   const KindDescription& description() const override;
   void NoteUniqueChange() override { sets_unique_ = true; }
@@ -97,6 +104,7 @@ class GrainObject final : public RecordHost {
   std::atomic<OutputGate*> output_{nullptr};  // the gate of `held_saves_`
   Status state_lost_;
   bool refused_ = false;
+  bool has_maps_ = false;
   bool has_eager_note_ = false;
   std::atomic<bool> in_store_{false};
   std::atomic<bool> sets_unique_{false};  // the fiber of held saves reads it

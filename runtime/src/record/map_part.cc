@@ -1,10 +1,13 @@
 #include "quern/runtime/internal/map_part.h"
 
+#include <algorithm>
+#include <span>
 #include <utility>
 
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_cat.h>
 
+#include "base/describe_exception.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/stored_map.h"
@@ -14,8 +17,75 @@ namespace quern::internal {
 
 static_assert(kStoredMapKeyBytesMax <= kRowKeyBytesMax);
 
-MapPart::MapPart(GrainBase* grain, std::string_view name)
-    : RecordPart(grain, std::string(kMapPartPrefix).append(name)) {}
+namespace {
+
+// Returns the words of `object` that lie in [first, last), as a conservative garbage collector finds its roots.
+// It also reads padding, and atomics that other threads write.
+[[gnu::no_sanitize("address", "thread")]] std::vector<uintptr_t> PointersIn(
+    std::span<const std::byte> object, uintptr_t first, uintptr_t last) {
+  std::vector<uintptr_t> pointers;
+  for (size_t at = 0; at + sizeof(uintptr_t) <= object.size(); at += sizeof(uintptr_t)) {
+    uintptr_t word = 0;
+    __builtin_memcpy(&word, object.data() + at, sizeof word);
+    if (word >= first && word < last) pointers.push_back(word);
+  }
+  std::ranges::sort(pointers);
+  return pointers;
+}
+
+}  // namespace
+
+MapPart::MapPart(GrainBase* grain, std::string_view name, size_t entry_bytes)
+    : RecordPart(grain, std::string(kMapPartPrefix).append(name)), entry_bytes_(entry_bytes) {}
+
+void MapPart::Lend(void* entry) {
+  Loan& loan = loans_[entry];
+  loan.number = ++last_loan_;
+  const Turn* const turn = CurrentTurn() != nullptr ? CurrentTurn() : OffloadingTurn();
+  const void* const message = turn == nullptr ? nullptr : turn->envelope;  // null in a hook
+  if (std::ranges::count(loan.handlers, message) == 0) loan.handlers.push_back(message);
+}
+
+void MapPart::OnHandlerEnd(const void* message) {
+  for (auto& [entry, loan] : loans_) {
+    std::erase_if(loan.handlers, [&](const void* one) { return one == message || one == nullptr; });
+  }
+}
+
+bool MapPart::Differ(const void* one, const void* other,
+                     Status (*encode)(const void*, std::string*)) {
+  bool differ = true;
+  (void)Caught([&] {
+    std::string ones;
+    std::string others;
+    differ = !encode(one, &ones).ok() || !encode(other, &others).ok() || ones != others;
+  });
+  return differ;
+}
+
+// A save that compared all entries ever edited would cost as much as the map is large.
+void MapPart::EndOldLoans() {
+  if (loans_.empty() || record().host() == nullptr) return;
+  const auto address = [](const void* entry) { return reinterpret_cast<uintptr_t>(entry); };
+  const std::vector<uintptr_t> members =
+      PointersIn(record().host()->object_bytes(), address(loans_.begin()->first),
+                 address(loans_.rbegin()->first) + entry_bytes_);
+  std::vector<Loans::iterator> idle;
+  for (auto loan = loans_.begin(); loan != loans_.end(); ++loan) {
+    const auto member = std::ranges::lower_bound(members, address(loan->first));
+    const bool is_in_member =
+        member != members.end() && *member < address(loan->first) + entry_bytes_;
+    if (loan->second.handlers.empty() && !is_in_member) idle.push_back(loan);
+  }
+  std::ranges::sort(idle, std::greater(), [](Loans::iterator loan) { return loan->second.number; });
+  size_t bytes = 0;
+  for (size_t i = 0; i < idle.size(); ++i) {
+    const std::optional<std::string>& saved = idle[i]->second.saved;
+    bytes += saved.has_value() ? saved->size() : 0;
+    if (i >= kStoredMapRecentEdits || (i != 0 && bytes > kStoredMapRecentBytes))
+      loans_.erase(idle[i]);
+  }
+}
 
 std::string MapPart::Describe(std::string_view key) const {
   constexpr size_t kShownBytesMax = 64;
@@ -24,6 +94,7 @@ std::string MapPart::Describe(std::string_view key) const {
 }
 
 Status MapPart::Load() {
+  record().host()->NoteMaps();
   const StatusOr<std::vector<StoredRow>> rows = ReadAllRows();
   if (!rows.ok()) return rows.status();
   for (const StoredRow& row : *rows) {
@@ -53,6 +124,7 @@ Status MapPart::Check(const ChangedEntry& entry) const {
 StatusOr<PartChange> MapPart::Collect(bool clears) {
   std::vector<ChangedEntry> changes = TakeChanges(clears);
   if (clears) return PartChange{[this] { EraseAllRows(); }};
+  EndOldLoans();
   if (changes.empty()) return PartChange();
   for (const ChangedEntry& entry : changes) {
     if (Status fits = Check(entry); !fits.ok()) {

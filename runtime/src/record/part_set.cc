@@ -7,6 +7,7 @@
 #include <absl/strings/escaping.h>
 
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/map_part.h"
 #include "record/record.h"
 
 namespace quern::internal {
@@ -80,6 +81,13 @@ Status PartSet::Load() {
     if (Status loaded = part->Load(); !loaded.ok()) return loaded;
   }
   return absl::OkStatus();
+}
+
+void PartSet::OnHandlerEnd(const Envelope* message) {
+  for (RecordPart* part : all_) {
+    if (part->name().starts_with(kMapPartPrefix))
+      static_cast<MapPart*>(part)->OnHandlerEnd(message);
+  }
 }
 
 Status PartSet::BeginUpdate() ABSL_NO_THREAD_SAFETY_ANALYSIS {

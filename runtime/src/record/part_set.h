@@ -50,6 +50,9 @@ class PartSet {
   //   FAILED_PRECONDITION  The record has a part that the grain lacks, or rows that the store lacks.
   Status Load();
 
+  // Notes that the handler of this message has returned. The message may have been freed.
+  void OnHandlerEnd(const Envelope* message);
+
   // As those of StateBase.
   Status BeginUpdate();
   void EndUpdate(bool undo);

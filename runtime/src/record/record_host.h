@@ -4,6 +4,8 @@
 #ifndef QUERN_RUNTIME_SRC_RECORD_RECORD_HOST_H_
 #define QUERN_RUNTIME_SRC_RECORD_RECORD_HOST_H_
 
+#include <cstddef>
+#include <span>
 #include <vector>
 
 #include "cell/mailbox_cell.h"
@@ -21,6 +23,10 @@ class RecordHost {
   virtual MailboxCell& cell() const = 0;
   virtual const GrainOptions& options() const = 0;
   virtual WallTime WallNow() const = 0;
+  // Returns the memory of the grain's object.
+  virtual std::span<const std::byte> object_bytes() const = 0;
+  // Has PartSet::OnHandlerEnd() called from now on.
+  virtual void NoteMaps() = 0;
   // Return this program's version of the kind, and what its store knew of the others when that began.
   virtual const KindRelease& release() const = 0;
   virtual const KindDescription& description() const = 0;

@@ -224,6 +224,7 @@ namespace internal {
 struct GrainInstance {
   std::unique_ptr<GrainBase> grain;
   void* self = nullptr;
+  size_t bytes = 0;  // of the object
 };
 
 // A grain class with its type erased.
@@ -285,7 +286,7 @@ GrainType GrainTypeOf(Args&&... args) {
     auto grain = std::apply(
         [](const auto&... a) { return std::make_unique<G>(std::decay_t<Args>(a)...); }, kept);
     G* self = grain.get();
-    return GrainInstance{std::move(grain), self};
+    return GrainInstance{std::move(grain), self, sizeof(G)};
   };
   return type;
 }

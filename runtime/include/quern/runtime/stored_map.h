@@ -29,6 +29,7 @@
 #include <forward_list>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -47,6 +48,10 @@ inline constexpr size_t kStoredMapKeyBytesMax = 1024;
 inline constexpr size_t kStoredMapValueBytesMax = 1 << 20;
 // All maps of a grain whose store keeps no rows, with 32 bytes per entry. That store may allow less.
 inline constexpr size_t kStoredMapsInRecordBytesMax = 16 << 20;
+// The latest entries of StoredMap::Edit() that each save compares although no reference to them is known.
+inline constexpr size_t kStoredMapRecentEdits = 32;
+// Their encoded values. The very latest is compared whatever its size.
+inline constexpr size_t kStoredMapRecentBytes = 32 << 10;
 
 template <typename K, typename V>
 class StoredMap final : private internal::MapPart {
@@ -60,7 +65,7 @@ class StoredMap final : private internal::MapPart {
 
   // `grain` is the grain of which this is a member. `name` is stored, and is unique within that grain: up to
   // 64 printable ASCII characters.
-  StoredMap(GrainBase* grain, std::string_view name) : MapPart(grain, name) {
+  StoredMap(GrainBase* grain, std::string_view name) : MapPart(grain, name, sizeof(Entry)) {
     internal::CheckStateType<V>();
   }
 
@@ -79,17 +84,24 @@ class StoredMap final : private internal::MapPart {
   auto lower_bound(KeyView key) const { return entries_.lower_bound(key); }
   auto upper_bound(KeyView key) const { return entries_.upper_bound(key); }
 
-  // Returns the value for a change, and adds V{} if it is missing. Call it again after a save or a wait, and
-  // within each Update(): only this call notes the change.
-  V& Edit(KeyView key) { return entries_[NoteChange(key)]; }
+  // Returns the value for a change, and adds V{} if it is missing. Each save compares the entry, and each
+  // Update() copies it, until the calling handler has returned, and then for as long as a member of the grain
+  // points to the value or one of its fields. Quern cannot see pointers in containers or other heap objects:
+  // keep keys there.
+  V& Edit(KeyView key) {
+    Entry& entry = *entries_.try_emplace(NoteChange(key)).first;
+    Lend(&entry);
+    return entry.second;
+  }
 
-  void Set(KeyView key, V value) { Edit(key) = std::move(value); }
+  // Unlike Edit(), it costs later saves nothing.
+  void Set(KeyView key, V value) { entries_.insert_or_assign(NoteChange(key), std::move(value)); }
 
   // Returns false if there is no such entry.
   bool Erase(KeyView key) {
     if (!contains(key)) return false;
     const K& noted = NoteChange(key);
-    entries_.erase(noted);
+    Remove(noted);
     auto unknown = unknown_.extract(noted);
     if (unknown && !undo_.empty()) undo_.front().unknown.insert(std::move(unknown));
     return true;
@@ -101,10 +113,12 @@ class StoredMap final : private internal::MapPart {
   }
 
  private:
+  using Entry = std::pair<const K, V>;
   using Unknown = std::map<K, internal::UnknownFields>;
   struct Undo {
     std::map<K, std::optional<V>> former;
-    Unknown unknown;  // of the erased entries
+    std::vector<std::pair<K, V>> lent;  // at the beginning, because they change without a call
+    Unknown unknown;                    // of the erased entries
   };
 
   // Returns a copy of the key that lasts until the next save.
@@ -118,22 +132,58 @@ class StoredMap final : private internal::MapPart {
     return noted;
   }
 
-  void BeginUpdate() override { undo_.emplace_front(); }
+  void Remove(const K& key) {
+    const auto found = entries_.find(key);
+    if (found == entries_.end()) return;
+    loans().erase(&*found);
+    entries_.erase(found);
+  }
+
+  void BeginUpdate() override {
+    Undo& begun = undo_.emplace_front();
+    begun.lent.reserve(loans().size());
+    for (const auto& loan : loans()) begun.lent.emplace_back(*static_cast<Entry*>(loan.first));
+  }
   void EndUpdate(bool undo) override {
     Undo ended = std::move(undo_.front());
     undo_.pop_front();
-    if (undo) {
-      for (auto& [key, value] : ended.former) {
-        if (value.has_value()) {
-          entries_.insert_or_assign(key, *std::move(value));
-        } else {
-          entries_.erase(key);
-        }
-      }
-      unknown_.merge(ended.unknown);
-    } else if (!undo_.empty()) {
-      undo_.front().former.merge(ended.former);
-      undo_.front().unknown.merge(ended.unknown);
+    if (undo) Restore(ended);
+    if (undo_.empty()) return;
+    // Even after an undo, because the references of this update may still change their entries.
+    undo_.front().former.merge(ended.former);
+    undo_.front().unknown.merge(ended.unknown);
+  }
+
+  void Restore(Undo& ended) {
+    for (const auto& [key, value] : ended.former) {
+      value.has_value() ? void(entries_.insert_or_assign(key, *value)) : Remove(key);
+    }
+    const auto encode = [](const void* value, std::string* out) {
+      return internal::EncodeToStore(*static_cast<const V*>(value), out);
+    };
+    for (auto& [key, value] : ended.lent) {
+      // An assignment would invalidate the iterators into an entry that the update has not touched.
+      const auto present = entries_.find(key);
+      if (present != entries_.end() && Differ(&present->second, &value, encode))
+        present->second = std::move(value);
+    }
+    unknown_.merge(ended.unknown);
+  }
+
+  Status Encode(const Entry& entry, std::string* out) {
+    const auto unknown = unknown_.find(entry.first);
+    return unknown == unknown_.end() ? internal::EncodeToStore(entry.second, out)
+                                     : unknown->second.Encode(entry.second, out);
+  }
+
+  // Notes the changes that were made through references from before the last save.
+  void CompareLoans() {
+    std::string bytes;
+    for (const auto& [address, loan] : loans()) {
+      const Entry& entry = *static_cast<Entry*>(address);
+      if (changed_.contains(entry.first)) continue;
+      bytes.clear();
+      if (!Encode(entry, &bytes).ok() || bytes != loan.saved) changed_.emplace(entry.first, true);
     }
   }
 
@@ -153,8 +203,8 @@ class StoredMap final : private internal::MapPart {
       std::from_chars(text.data(), text.data() + text.size(), key);
       if (TextOf(key) != text) return absl::DataLossError("the key does not fit its integer type");
     }
-    changed_.erase(key);  // the stored entry replaces one that the grain's constructor has set
-    entries_.erase(key);
+    // The stored entry replaces one that the grain's constructor has set, in the same place.
+    if (changed_.erase(key) != 0) entries_[key] = std::move(*std::make_unique<V>());
     internal::UnknownFields unknown;
     Status read = unknown.Decode(value, &entries_[key]);
     if (!unknown.empty()) unknown_.emplace(key, std::move(unknown));
@@ -164,19 +214,20 @@ class StoredMap final : private internal::MapPart {
   std::vector<ChangedEntry> TakeChanges(bool clears) override {
     if (clears) {
       entries_.clear();
+      loans().clear();
       changed_.clear();
       unknown_.clear();
     }
+    CompareLoans();
     std::vector<ChangedEntry> changes;
     for (const auto& [key, was_stored] : changed_) {
-      const V* const value = Find(key);
-      if (value == nullptr && !was_stored) continue;
+      const auto entry = entries_.find(key);
+      if (entry == entries_.end() && !was_stored) continue;
       ChangedEntry& change = changes.emplace_back(ChangedEntry{TextOf(key), was_stored});
-      if (value == nullptr) continue;
-      std::string* const bytes = &change.value.emplace();
-      const auto unknown = unknown_.find(key);
-      change.encoded = unknown == unknown_.end() ? internal::EncodeToStore(*value, bytes)
-                                                 : unknown->second.Encode(*value, bytes);
+      if (entry == entries_.end()) continue;
+      change.encoded = Encode(*entry, &change.value.emplace());
+      if (const auto loan = loans().find(&*entry); loan != loans().end())
+        loan->second.saved = change.value;
     }
     changed_.clear();
     return changes;

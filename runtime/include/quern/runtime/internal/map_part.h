@@ -3,7 +3,10 @@
 #ifndef QUERN_RUNTIME_INTERNAL_MAP_PART_H_
 #define QUERN_RUNTIME_INTERNAL_MAP_PART_H_
 
+#include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,6 +17,10 @@
 namespace quern::internal {
 
 class MapPart : public RecordPart {
+ public:
+  // Notes that the handler of this message has returned.
+  void OnHandlerEnd(const void* message);
+
  protected:
   struct ChangedEntry {
     std::string key;  // a number is in decimal
@@ -22,7 +29,22 @@ class MapPart : public RecordPart {
     Status encoded = {};
   };
 
-  MapPart(GrainBase* grain, std::string_view name);
+  // An entry to which the program may have a reference, so that each save compares it.
+  struct Loan {
+    std::optional<std::string> saved = {};  // its bytes at the last save
+    std::vector<const void*> handlers =
+        {};               // the messages of the running handlers that have got it
+    uint64_t number = 0;  // rises with each Lend()
+  };
+  using Loans = std::map<void*, Loan>;  // by the address of the entry
+
+  MapPart(GrainBase* grain, std::string_view name, size_t entry_bytes);
+
+  void Lend(void* entry);
+  Loans& loans() { return loans_; }
+  // Returns true if `encode` writes other bytes for the two values, or fails.
+  static bool Differ(const void* one, const void* other,
+                     Status (*encode)(const void*, std::string*));
 
   // Fails if the key or the value does not fit its type.
   virtual Status LoadEntry(const std::string& key, std::string_view value) = 0;
@@ -35,6 +57,12 @@ class MapPart : public RecordPart {
 
   Status Check(const ChangedEntry& entry) const;
   std::string Describe(std::string_view key) const;
+  // Ends the loans that the program can no longer use. Call it after all of them have been compared.
+  void EndOldLoans();
+
+  const size_t entry_bytes_;
+  Loans loans_;
+  uint64_t last_loan_ = 0;
 };
 
 }  // namespace quern::internal
