@@ -378,15 +378,24 @@ TEST_F(TimersTest, TheLongestDelayIsAHundredYears) {
   EXPECT_EQ(Ticks(), 1);
 }
 
-TEST_F(TimersTest, TheNumberOfTimersPerActorIsLimited) {
-  for (size_t i = 0; i < kTimersPerActorMax; ++i) ASSERT_TRUE(Tell("every"));
+TEST_F(TimersTest, AnActorHasAnyNumberOfTimers) {
+  constexpr int kTimers = 70'000;  // more than 16 bits count
+  struct Busy : Actor<Protocol<void(Tick), int(Count)>> {
+    Busy() {
+      TimerId last = 0;
+      for (int i = 0; i <= kTimers; ++i) last = After(seconds(1), Tick{});
+      EXPECT_TRUE(Cancel(last));
+    }
+    void On(const Tick&) { ++ticks; }
+    int On(const Count&) const { return ticks; }
+    int ticks = 0;
+  };
+  const auto busy = system_.Spawn<Busy>("busy").value();
+  ASSERT_EQ(busy.Ask(Count{}, kTimerDelayMax).value(), 0);
 
-  EXPECT_FALSE(Tell("after"));
-  EXPECT_EQ(ticker_.Ask(ByCalendar{"* * * * * *", "UTC"}).code(),
-            absl::StatusCode::kResourceExhausted);
   Jump(seconds(1));
 
-  EXPECT_EQ(Ticks(), static_cast<int>(kTimersPerActorMax));
+  EXPECT_EQ(busy.Ask(Count{}).value(), kTimers);
 }
 
 TEST_F(TimersTest, TimersTickInTheOrderOfTheirDueTimes) {

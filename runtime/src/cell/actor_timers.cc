@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include <absl/strings/str_cat.h>
-
 #include "cell/mailbox_cell.h"
 #include "cell/turn.h"
 #include "messaging/envelope_extra.h"
+#include "quern/runtime/check.h"
 #include "quern/runtime/limits.h"
+#include "quern/runtime/logger.h"
 #include "scheduler/call_keys.h"
 #include "scheduler/worker.h"
 
@@ -17,6 +17,10 @@ namespace quern::internal {
 StatusOr<TimerId> ActorTimers::Start(Turn& turn, TimerKind kind, Duration delay,
                                      std::unique_ptr<TickSource> source) {
   if (kind != TimerKind::kOnce && delay <= Duration::zero()) {
+    // Every() and its relatives return only 0.
+    turn.cell->services().logger().Log(
+        LogLevel::kError, "a timer was not started: its period must be positive",
+        {{"actor", turn.cell->Path()}, {"message", source->message_name()}});
     return absl::InvalidArgumentError("start a timer: the period must be positive");
   }
   delay = std::clamp(delay, Duration::zero(), kTimerDelayMax);
@@ -27,7 +31,6 @@ StatusOr<TimerId> ActorTimers::Start(Turn& turn, TimerKind kind, Duration delay,
   timer.kind = kind;
   // A repeating timer outlives the request in which it was started, and belongs to none.
   if (kind == TimerKind::kOnce) timer.headers = turn.headers;
-  if (turn.keys != nullptr) turn.keys->OnOtherWork();
   return Add(turn, std::move(timer));
 }
 
@@ -42,18 +45,14 @@ StatusOr<TimerId> ActorTimers::StartCron(Turn& turn, CronSchedule schedule,
   return Add(turn, std::move(timer));
 }
 
-StatusOr<TimerId> ActorTimers::Add(Turn& turn, Timer timer) {
-  if (timers_.size() - free_.size() >= kTimersPerActorMax) {
-    return absl::ResourceExhaustedError(absl::StrCat("start a timer: ", turn.cell->Path(), " has ",
-                                                     kTimersPerActorMax,
-                                                     " timers already, the maximum"));
-  }
+TimerId ActorTimers::Add(Turn& turn, Timer timer) {
+  QUERN_CHECK(timers_.size() < kTimersPerActorMax);  // memory ends long before
   timer.serial = ++last_serial_;
   if (free_.empty()) {
-    free_.push_back(static_cast<uint16_t>(timers_.size()));
+    free_.push_back(static_cast<Slot>(timers_.size()));
     timers_.emplace_back();
   }
-  const uint16_t slot = free_.back();
+  const Slot slot = free_.back();
   free_.pop_back();
   timers_[slot] = std::move(timer);
   Push(slot);
@@ -61,19 +60,17 @@ StatusOr<TimerId> ActorTimers::Add(Turn& turn, Timer timer) {
   return IdOf(slot);
 }
 
-TimerId ActorTimers::IdOf(uint16_t slot) const {
-  return (TimerId{timers_[slot].serial} << 16) | slot;
-}
+TimerId ActorTimers::IdOf(Slot slot) const { return (TimerId{timers_[slot].serial} << 32) | slot; }
 
-uint16_t ActorTimers::Find(TimerId id) const {
-  const auto slot = static_cast<uint16_t>(id);
+ActorTimers::Slot ActorTimers::Find(TimerId id) const {
+  const auto slot = static_cast<Slot>(id);
   if (slot >= timers_.size() || timers_[slot].source == nullptr || IdOf(slot) != id) {
     return kNoSlot;
   }
   return slot;
 }
 
-void ActorTimers::Free(uint16_t slot) {
+void ActorTimers::Free(Slot slot) {
   Timer& timer = timers_[slot];
   if (timer.queued) Take(slot);
   if (timer.waits) std::erase(waiting_, slot);
@@ -83,31 +80,29 @@ void ActorTimers::Free(uint16_t slot) {
 }
 
 bool ActorTimers::Cancel(TimerId id) {
-  const uint16_t slot = Find(id);
+  const Slot slot = Find(id);
   if (slot != kNoSlot) {
     Free(slot);  // the alarm may fire for nothing
     return true;
   }
-  const auto last = std::ranges::find(last_ticks_, id, &LastTick::id);
-  return last != last_ticks_.end() && !std::exchange(last->cancelled, true);
+  const auto last = last_ticks_.find(id);
+  return last != last_ticks_.end() && !std::exchange(last->second, true);
 }
 
 bool ActorTimers::BeginTick(TimerId id, bool repeats) {
-  if (static_cast<uint32_t>(id >> 16) <= all_cancelled_) return false;
+  if (static_cast<uint32_t>(id >> 32) <= all_cancelled_) return false;
   if (repeats) {
-    const uint16_t slot = Find(id);
+    const Slot slot = Find(id);
     return slot != kNoSlot && !timers_[slot].paused;
   }
-  const auto last = std::ranges::find(last_ticks_, id, &LastTick::id);
-  if (last == last_ticks_.end()) return true;
-  const bool cancelled = last->cancelled;
-  last_ticks_.erase(last);
-  return !cancelled;
+  const auto last = last_ticks_.extract(id);
+  return !last || !last.mapped();
 }
 
 void ActorTimers::NoteLastTick(TimerId id) {
-  if (last_ticks_.size() == kTimersPerActorMax) last_ticks_.erase(last_ticks_.begin());
-  last_ticks_.push_back({id});
+  constexpr size_t kBeyondSlots = 1024;  // for the ticks of timers whose slots are in use again
+  if (last_ticks_.size() >= timers_.size() + kBeyondSlots) last_ticks_.erase(last_ticks_.begin());
+  last_ticks_.emplace(id, false);
 }
 
 void ActorTimers::Postpone(Turn& turn, Envelope* tick) {
@@ -136,7 +131,7 @@ void ActorTimers::CancelAll() {
 }
 
 bool ActorTimers::Pause(Turn& turn, TimerId id) {
-  const uint16_t slot = Find(id);
+  const Slot slot = Find(id);
   if (slot == kNoSlot) return false;
   Timer& timer = timers_[slot];
   if (std::exchange(timer.paused, true)) return true;
@@ -150,7 +145,7 @@ bool ActorTimers::Pause(Turn& turn, TimerId id) {
 }
 
 bool ActorTimers::Resume(Turn& turn, TimerId id) {
-  const uint16_t slot = Find(id);
+  const Slot slot = Find(id);
   if (slot == kNoSlot) return false;
   Timer& timer = timers_[slot];
   // A timer with a fixed delay that still waits for the end of its tick continues from there.
@@ -177,7 +172,7 @@ std::vector<TimerInfo> ActorTimers::List(Turn& turn) const {
   for (size_t slot = 0; slot < timers_.size(); ++slot) {
     const Timer& timer = timers_[slot];
     if (timer.source == nullptr) continue;
-    TimerInfo info{IdOf(static_cast<uint16_t>(slot)), timer.kind, timer.paused, kNever,
+    TimerInfo info{IdOf(static_cast<Slot>(slot)), timer.kind, timer.paused, kNever,
                    timer.source->message_name()};
     if (timer.queued) {
       info.due = timer.cron == nullptr
@@ -197,20 +192,21 @@ void ActorTimers::Fire(Turn& turn) {
   if (const auto postponed = std::move(postponed_)) {
     for (Envelope* tick : postponed->ticks) turn.cell->Post(tick);
   }
-  while (!queue_.empty() && timers_[queue_.front()].due <= now) FireOne(turn, queue_.front(), now);
+  while (!queue_.empty() && queue_.begin()->first <= now)
+    FireOne(turn, queue_.begin()->second, now);
   SettleWaiting(turn, now);
   SetAlarm(turn);
 }
 
 // Sets the next due time before it sends a tick, because Tell() may throw.
-void ActorTimers::FireOne(Turn& turn, uint16_t slot, Time now) {
+void ActorTimers::FireOne(Turn& turn, Slot slot, Time now) {
   Timer& timer = timers_[slot];
   switch (timer.kind) {
     case TimerKind::kOnce: {
       struct Freer {
         ~Freer() { timers->Free(slot); }
         ActorTimers* timers;
-        uint16_t slot;
+        Slot slot;
       } const freer{this, slot};
       return Tell(turn, timer);
     }
@@ -238,7 +234,7 @@ void ActorTimers::FireOne(Turn& turn, uint16_t slot, Time now) {
 
 // Sends one tick unless the last one is still under way, and remembers those that were missed, at
 // most kTimerCatchUpMax.
-void ActorTimers::FireFixedRate(Turn& turn, uint16_t slot, Time now) {
+void ActorTimers::FireFixedRate(Turn& turn, Slot slot, Time now) {
   Timer& timer = timers_[slot];
   int64_t ticks = (now - timer.due) / timer.period + 1;
   timer.due += timer.period * ticks;
@@ -252,7 +248,7 @@ void ActorTimers::FireFixedRate(Turn& turn, uint16_t slot, Time now) {
   AwaitEnd(turn, slot);
 }
 
-void ActorTimers::FireCron(Turn& turn, uint16_t slot, Time now) {
+void ActorTimers::FireCron(Turn& turn, Slot slot, Time now) {
   Timer& timer = timers_[slot];
   const WallTime wall = turn.cell->services().clock().WallNow();
   const bool reached = wall >= timer.cron->target;
@@ -275,7 +271,7 @@ void ActorTimers::Tell(Turn& turn, Timer& timer) {
   extra.sender.actor_id = turn.cell_id;
   extra.headers = timer.headers;
   extra.is_tick = true;
-  extra.timer = IdOf(static_cast<uint16_t>(&timer - timers_.data()));
+  extra.timer = IdOf(static_cast<Slot>(&timer - timers_.data()));
   if (timer.kind != TimerKind::kOnce) {
     if (timer.mark == nullptr) timer.mark = std::make_shared<TickMark>();
     timer.mark->Begin();
@@ -283,11 +279,11 @@ void ActorTimers::Tell(Turn& turn, Timer& timer) {
   } else {
     NoteLastTick(extra.timer);
   }
-  const bool once = timer.kind == TimerKind::kOnce;
-  if (turn.cell->Post(envelope) != TellResult::kAccepted && once) last_ticks_.pop_back();
+  const TimerId id = extra.timer;
+  if (turn.cell->Post(envelope) != TellResult::kAccepted) last_ticks_.erase(id);
 }
 
-void ActorTimers::AwaitEnd(Turn& turn, uint16_t slot) {
+void ActorTimers::AwaitEnd(Turn& turn, Slot slot) {
   Timer& timer = timers_[slot];
   if (std::exchange(timer.waits, true)) return;
   waiting_.push_back(slot);
@@ -298,7 +294,7 @@ void ActorTimers::AwaitEnd(Turn& turn, uint16_t slot) {
 // fixed delays again.
 void ActorTimers::SettleWaiting(Turn& turn, Time now) {
   for (size_t i = 0; i < waiting_.size();) {
-    const uint16_t slot = waiting_[i];
+    const Slot slot = waiting_[i];
     Timer& timer = timers_[slot];
     if (timer.mark->under_way()) {
       ++i;
@@ -325,7 +321,7 @@ void ActorTimers::SettleWaiting(Turn& turn, Time now) {
 // new one replaces it.
 void ActorTimers::SetAlarm(Turn& turn) {
   Time due = postponed_ == nullptr ? kNever : postponed_->until;
-  if (!queue_.empty()) due = std::min(due, timers_[queue_.front()].due);
+  if (!queue_.empty()) due = std::min(due, queue_.begin()->first);
   if (alarm_due_ <= due) return;
   if (alarm_ == nullptr || !alarm_->Move(*turn.worker, due)) {
     alarm_.reset(CellTimer::Arm(*turn.worker, due, CellPtr<Runnable>::Share(turn.cell),
@@ -334,20 +330,20 @@ void ActorTimers::SetAlarm(Turn& turn) {
   alarm_due_ = due;
 }
 
-void ActorTimers::Push(uint16_t slot) {
-  const auto due = [this](uint16_t other) { return timers_[other].due; };
-  queue_.insert(std::ranges::upper_bound(queue_, due(slot), {}, due), slot);
+void ActorTimers::Push(Slot slot) {
+  timers_[slot].place = queue_.emplace(timers_[slot].due, slot);
   timers_[slot].queued = true;
 }
 
-void ActorTimers::Take(uint16_t slot) {
-  queue_.erase(std::ranges::find(queue_, slot));
+void ActorTimers::Take(Slot slot) {
+  queue_.erase(timers_[slot].place);
   timers_[slot].queued = false;
 }
 
-void ActorTimers::Settle(uint16_t slot) {
-  Take(slot);
-  Push(slot);
+void ActorTimers::Settle(Slot slot) {
+  auto node = queue_.extract(timers_[slot].place);
+  node.key() = timers_[slot].due;
+  timers_[slot].place = queue_.insert(std::move(node));
 }
 
 Cell* TakeConstructingCell() {
@@ -363,27 +359,35 @@ ActorTimers* TimersOf(const Cell* cell, bool make = false) {
   return turn != nullptr && turn->cell == cell ? turn->cell->Timers(make) : nullptr;
 }
 
-Status CannotStart() {
-  return absl::FailedPreconditionError(
-      "start a timer: the actor is stopping, or the caller is not its handler");
+// Returns the timers of `cell` if the caller may start another.
+StatusOr<ActorTimers*> TimersToAddTo(const Cell* cell) {
+  ActorTimers* const timers = TimersOf(cell, /*make=*/true);
+  if (timers == nullptr) {
+    return absl::FailedPreconditionError(
+        "start a timer: the actor is stopping, or the caller is not its handler");
+  }
+  if (CallKeys* const keys = CurrentTurn()->keys) {
+    keys->OnOtherWork();
+  }
+  return timers;
 }
 
 }  // namespace
 
 StatusOr<TimerId> StartTimer(Cell* cell, TimerKind kind, Duration delay,
                              std::unique_ptr<TickSource> tick) {
-  ActorTimers* timers = TimersOf(cell, /*make=*/true);
-  if (timers == nullptr) return CannotStart();
-  return timers->Start(*CurrentTurn(), kind, delay, std::move(tick));
+  const StatusOr<ActorTimers*> timers = TimersToAddTo(cell);
+  if (!timers.ok()) return timers.status();
+  return (*timers)->Start(*CurrentTurn(), kind, delay, std::move(tick));
 }
 
 StatusOr<TimerId> StartCron(Cell* cell, std::string_view expression, std::string_view zone,
                             std::unique_ptr<TickSource> tick) {
   StatusOr<CronSchedule> schedule = CronSchedule::Parse(expression, zone);
   if (!schedule.ok()) return schedule.status();
-  ActorTimers* timers = TimersOf(cell, /*make=*/true);
-  if (timers == nullptr) return CannotStart();
-  return timers->StartCron(*CurrentTurn(), *std::move(schedule), std::move(tick));
+  const StatusOr<ActorTimers*> timers = TimersToAddTo(cell);
+  if (!timers.ok()) return timers.status();
+  return (*timers)->StartCron(*CurrentTurn(), *std::move(schedule), std::move(tick));
 }
 
 bool CancelTimer(Cell* cell, TimerId id) {

@@ -7,6 +7,7 @@
 #define QUERN_RUNTIME_SRC_CELL_ACTOR_TIMERS_H_
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -30,8 +31,7 @@ class ActorTimers {
   ActorTimers& operator=(const ActorTimers&) = delete;
 
   // Starts a timer. `delay` is the period if it repeats.
-  //   INVALID_ARGUMENT    The period is not positive.
-  //   RESOURCE_EXHAUSTED  The actor has kTimersPerActorMax timers.
+  //   INVALID_ARGUMENT  The period is not positive.
   StatusOr<TimerId> Start(Turn& turn, TimerKind kind, Duration delay,
                           std::unique_ptr<TickSource> source);
   StatusOr<TimerId> StartCron(Turn& turn, CronSchedule schedule,
@@ -56,7 +56,9 @@ class ActorTimers {
   void Postpone(Turn& turn, Envelope* tick);
 
  private:
-  static constexpr uint16_t kNoSlot = UINT16_MAX;
+  using Slot = uint32_t;
+  using Queue = std::multimap<Time, Slot>;  // timers with one due time keep their order
+  static constexpr Slot kNoSlot = UINT32_MAX;
 
   struct CronJob {
     CronSchedule schedule;
@@ -69,7 +71,8 @@ class ActorTimers {
     std::unique_ptr<TickSource> source;  // creates the message; null: the slot is free
     std::shared_ptr<TickMark> mark;      // created by the first tick of a repeating timer
     std::unique_ptr<CronJob> cron;
-    Headers headers;  // of the only tick, if the timer does not repeat
+    Headers headers;        // of the only tick, if the timer does not repeat
+    Queue::iterator place;  // while it is queued
     uint32_t serial = 0;
     uint16_t owed = 0;  // missed ticks that are still to be sent
     TimerKind kind = TimerKind::kOnce;
@@ -78,44 +81,39 @@ class ActorTimers {
     bool waits = false;   // in waiting_, until its tick has ended
   };
 
-  // The only tick of a one-shot timer, while it is in the mailbox.
-  struct LastTick {
-    TimerId id;
-    bool cancelled = false;
-  };
-
   struct Postponed {
     Time until;
     std::vector<Envelope*> ticks;
   };
 
-  StatusOr<TimerId> Add(Turn& turn, Timer timer);
-  uint16_t Find(TimerId id) const;
-  TimerId IdOf(uint16_t slot) const;
-  void Free(uint16_t slot);
+  TimerId Add(Turn& turn, Timer timer);
+  Slot Find(TimerId id) const;
+  TimerId IdOf(Slot slot) const;
+  void Free(Slot slot);
 
-  void FireOne(Turn& turn, uint16_t slot, Time now);
-  void FireFixedRate(Turn& turn, uint16_t slot, Time now);
-  void FireCron(Turn& turn, uint16_t slot, Time now);
+  void FireOne(Turn& turn, Slot slot, Time now);
+  void FireFixedRate(Turn& turn, Slot slot, Time now);
+  void FireCron(Turn& turn, Slot slot, Time now);
   void Tell(Turn& turn, Timer& timer);
-  void AwaitEnd(Turn& turn, uint16_t slot);
+  void AwaitEnd(Turn& turn, Slot slot);
   void SettleWaiting(Turn& turn, Time now);
   static void AimCron(Turn& turn, Timer& timer, Time now);
   void SetAlarm(Turn& turn);
 
   // Add a timer to queue_, remove it, or move it after its due time has changed.
-  void Push(uint16_t slot);
-  void Take(uint16_t slot);
-  void Settle(uint16_t slot);
+  void Push(Slot slot);
+  void Take(Slot slot);
+  void Settle(Slot slot);
 
   // timers_ holds the timers by slot; free_ lists the free slots, queue_ those that are armed,
   // ordered by due time, and waiting_ those that wait for the end of a tick.
   std::vector<Timer> timers_;
-  std::vector<uint16_t> free_;
-  std::vector<uint16_t> queue_;
-  std::vector<uint16_t> waiting_;
-  // Ordered by age, at most kTimersPerActorMax. A tick that its mailbox has dropped remains.
-  std::vector<LastTick> last_ticks_;
+  std::vector<Slot> free_;
+  Queue queue_;
+  std::vector<Slot> waiting_;
+  // The ticks of one-shot timers in the mailbox, and whether they are cancelled. A tick that its mailbox has
+  // dropped remains, until later ones push it out.
+  std::map<TimerId, bool> last_ticks_;
   std::unique_ptr<Postponed> postponed_;  // mostly null
   uint32_t last_serial_ = 0;
   uint32_t all_cancelled_ = 0;  // ticks up to this serial are void

@@ -21,8 +21,10 @@
 //
 // A tick is an ordinary message in the mailbox, behind those that are there. A timer has at most
 // one tick under way; one that is still waiting when its timer ends is not handled any more. Timers
-// belong to their actor, and end when it stops or restarts. They cost about a hundred bytes each,
-// and no fiber. Owner only: calls on another turn, or outside a System, do nothing.
+// belong to their actor, and end when it stops or restarts. They cost about 150 bytes each
+// and no fiber, and only memory limits their number.
+//
+// Owner only: calls on another turn, or outside a System, do nothing.
 
 #ifndef QUERN_RUNTIME_TIMER_H_
 #define QUERN_RUNTIME_TIMER_H_
@@ -47,6 +49,8 @@ using TimerId = uint64_t;  // 0: no timer; never reused within an actor
 enum class TimerKind : uint8_t { kOnce, kEvery, kFixedDelay, kFixedRate, kCron };
 
 struct TimerInfo {
+  static constexpr bool kQuernBorrows = true;  // only static text
+
   TimerId id = 0;
   TimerKind kind = TimerKind::kOnce;
   bool paused = false;
@@ -129,7 +133,7 @@ template <typename Self, typename Api>
 class TimerCalls {
  protected:
   // Tells itself `message` once, `delay` from now on the system's clock. Returns 0 if there is no
-  // timer, because the actor is stopping or has kTimersPerActorMax already. The same holds for the
+  // timer, because the actor is stopping or the caller is not its handler. The same holds for the
   // other functions.
   template <typename M>
   TimerId After(Duration delay, M&& message) {
@@ -164,7 +168,6 @@ class TimerCalls {
   // Tells itself a copy of `message` by the calendar of `zone` (CronSchedule). It follows the wall
   // clock, also when that is set, and never ticks twice for one instant of the schedule.
   //   INVALID_ARGUMENT     The expression or the zone is wrong; the message names the field.
-  //   RESOURCE_EXHAUSTED   There are kTimersPerActorMax timers already.
   //   FAILED_PRECONDITION  The actor is stopping, or the call was made outside a System.
   template <typename M>
   StatusOr<TimerId> Cron(std::string_view expression, std::string_view zone, M&& message) {
