@@ -14,9 +14,9 @@ using ::testing::HasSubstr;
 
 class NestedCallsTest : public Rig {
  protected:
-  // Runs the script, and loses the write of this kind that follows `landed` others, as a crash does.
-  void CallAndCrash(int landed = 0, const char* kind = "order") {
-    store_.held_kind = kind;
+  // Runs the script, and loses the write of a wallet that follows `landed` others, as a crash does.
+  void CallAndCrash(int landed) {
+    store_.held_kind = "wallet";
     const HeaderScope scope({{kIdempotencyKeyHeader, "k"}});
     auto reply = order_.AskAsync(Play{}, 1min);
     for (system_.RunFor(4s); landed-- > 0; system_.RunFor(1s)) store_.Land();
@@ -51,7 +51,7 @@ TEST_F(NestedCallsTest, EachWayToCallRunsOnceAcrossACrash) {
     group.Wait().IgnoreError();
     return other_.Ask(Play{});
   };
-  CallAndCrash();
+  CrashAfter(script_);
   system_.Deactivate(wallet_).IgnoreError();
 
   EXPECT_EQ(Call(), "11132");
@@ -67,7 +67,7 @@ TEST_F(NestedCallsTest, AForwardedCallKeepsItsDerivedKey) {
     return 0;
   };
   script_ = [&](Wallet&, Context&) { return other_.Ask(Play{}); };
-  CallAndCrash();
+  CrashAfter(script_);
 
   EXPECT_EQ(Call(), "100");
 }
@@ -185,7 +185,7 @@ TEST_F(NestedCallsTest, ARetryContinuesAfterAStopUnlessTheHandlerHasSentSince) {
 
 TEST_F(NestedCallsTest, ACrashBetweenASaveAndItsReplyNamesTheWayOut) {
   script_ = ThenPay();
-  CallAndCrash(/*landed=*/1, "wallet");
+  CallAndCrash(/*landed=*/1);
 
   EXPECT_THAT(AskWithKey(order_, "k", Play{}).status().ToString(), HasSubstr("ReplyWhenSaved()"));
   EXPECT_EQ(Paid(wallet_), 100);
@@ -196,7 +196,7 @@ TEST_F(NestedCallsTest, AHeldSaveAndItsReplyAreOneWrite) {
   for (const int landed : {0, 1}) {
     const auto wallet = landed == 0 ? wallet_ : other_;
     script_ = [&](Wallet&, Context&) { return wallet.Ask(Play{}, 1s); };
-    CallAndCrash(landed, "wallet");
+    CallAndCrash(landed);
     system_.Deactivate(wallet).IgnoreError();
 
     EXPECT_EQ(std::exchange(store_.writes, 0), 1);
@@ -205,18 +205,18 @@ TEST_F(NestedCallsTest, AHeldSaveAndItsReplyAreOneWrite) {
   }
 }
 
-// With the key passed on, the second run would take the money again, and give it to no grain.
-TEST_F(NestedCallsTest, AKindWithoutRepliesRepeatsItsCallsWithItsOwnChanges) {
+TEST_F(NestedCallsTest, AKindWithoutRepliesRepeatsNeitherItsChangesNorItsCalls) {
   inner_script_ = [&](Wallet& self, Context&) {
     self.On(Pay{-100}).IgnoreError();
     return wallet_.Ask(Pay{100});
   };
   script_ = [&](Wallet&, Context&) { return plain_.Ask(Play{}); };
-  CallAndCrash();
+  CrashAfter(script_);
 
-  Call();
+  EXPECT_EQ(Call(), "UNKNOWN");
 
-  EXPECT_EQ(Paid(plain_) + Paid(wallet_), 0);
+  EXPECT_EQ(Paid(plain_), -100);
+  EXPECT_EQ(Paid(wallet_), 100);
 }
 
 TEST_F(NestedCallsTest, ASecondRunDoesNotSendOtherValues) {
@@ -242,7 +242,7 @@ TEST_F(NestedCallsTest, AHandlerThatHasUndoneACallDoesNotRunAgain) {
   EXPECT_EQ(Call("without a crash"), "DEADLINE_EXCEEDED final");
   wallet_.Tell(Nap{});
 
-  CallAndCrash(/*landed=*/1);
+  CrashAfter(script_);
 
   EXPECT_EQ(Call(), "UNKNOWN");
   EXPECT_EQ(Paid(other_), 0);

@@ -80,6 +80,23 @@ class Rig : public ::testing::Test {
     return reply;
   }
 
+  // Makes `calls` the script. The write of its first reply is lost, as in a crash.
+  void CrashAfter(Script calls, const char* key = "k") {
+    script_ = [&](Wallet& self, Context& context) {
+      auto result = calls(self, context);
+      context.Sleep(1s).IgnoreError();
+      store_.held_kind = "order";
+      return result;
+    };
+    const HeaderScope scope({{kIdempotencyKeyHeader, key}});
+    auto reply = order_.AskAsync(Play{}, 1min);
+    system_.RunFor(5s);
+    store_.held_kind.clear();
+    store_.Fail(absl::UnavailableError("crashed"));
+    EXPECT_FALSE(std::move(reply).Await().ok());
+    script_ = std::move(calls);
+  }
+
   ManualStore store_;
   StepSystem system_{{.system = {.state_store = &store_}}};
   Script script_;        // of order_

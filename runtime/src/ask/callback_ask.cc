@@ -86,6 +86,9 @@ void CallbackAsk::Post(void* slot, Time deadline) {
                                               ": the deadline has passed; it was not sent"));
   }
   const Turn* turn = CurrentTurn();
+  if (turn != nullptr && turn->keys != nullptr) {  // the effects of the callback take no key
+    if (Status noted = turn->keys->BeforeOtherWork(); !noted.ok()) return Refuse(std::move(noted));
+  }
   if (Status derived = DeriveKey(turn, *cell_, *envelope); !derived.ok())
     return Refuse(std::move(derived));
   envelope->ask().deadline = deadline;

@@ -367,7 +367,7 @@ StatusOr<ActorTimers*> TimersToAddTo(const Cell* cell) {
         "start a timer: the actor is stopping, or the caller is not its handler");
   }
   if (CallKeys* const keys = CurrentTurn()->keys) {
-    keys->OnOtherWork();
+    if (Status noted = keys->BeforeOtherWork(); !noted.ok()) return noted;
   }
   return timers;
 }

@@ -10,10 +10,12 @@
 
 #include "base/describe_exception.h"
 #include "cell/disposition.h"
+#include "codec/value_digest.h"
 #include "grain/activation.h"
 #include "grain/copied_ask.h"
 #include "grain/grain_proxy.h"
 #include "grain/nested_calls.h"
+#include "grain/unkeyed_calls.h"
 #include "messaging/handler_error.h"
 #include "quern/runtime/context.h"
 #include "quern/runtime/internal/cause.h"
@@ -68,11 +70,15 @@ void KeyedCall::RunOnce(Envelope& envelope, Context& context) {
       derived_ = DerivedKey::Of(envelope, activation_.grain_id(), wire_->type_name());
     if (!derived_ || derived_->expires < now || !CheckKind(envelope).ok()) {
       if (derived_ && derived_->sent_since) return Answer(envelope, CannotRepeat());
-      return handler_(activation_.object().self(), &envelope, context);
+      const auto run = [&] { handler_(activation_.object().self(), &envelope, context); };
+      const bool may_repeat =
+          wire_ != nullptr && UnkeyedCalls::IsMarked(envelope, activation_.grain_id(), *wire_);
+      return may_repeat ? UnkeyedCalls().Run(context.turn(), run) : run();
     }
   }
   const KeyedRequest request = RequestOf(envelope, now);
-  NestedCalls nested(activation_, envelope, request, now);
+  NestedCalls nested(activation_, request, now,
+                     [&](std::string note) { return replies().Note(&envelope, std::move(note)); });
   const absl::Cleanup without_reply = [&] { replies().Forget(&envelope); };
   if (const auto answer = Begin(envelope, request, nested)) return Answer(envelope, *answer);
   Handle(envelope, context, nested);
@@ -162,6 +168,7 @@ void KeyedCall::Handle(Envelope& envelope, Context& context, NestedCalls& nested
   } else if (Status decoded = copy.Decode(digest_->bytes()); !decoded.ok()) {
     return Answer(envelope, decoded);
   }
+  state_before_ = DigestOfState(envelope);
   turn.keys = &nested;
   const std::exception_ptr thrown =
       Caught([&] { handler_(activation_.object().self(), copy.envelope(), context); });
@@ -172,15 +179,34 @@ void KeyedCall::Handle(Envelope& envelope, Context& context, NestedCalls& nested
   }
   if (turn.disposition != Disposition::kFinish) {
     if (derived_) copy.ReturnMessage();
-    return PassOn(envelope, turn, arrived);
+    return PassOn(envelope, turn, arrived, nested);
   }
   const Status result = End(envelope, turn, &copy, nested);
   result.ok() ? copy.AnswerOriginal() : Answer(envelope, result);
 }
 
+// A change that the handler leaves to a later save is an effect, too. A key of the caller stores its reply anyway.
+uint64_t KeyedCall::DigestOfState(const Envelope& envelope) const {
+  if (!derived_ || envelope.signature->is_read) return 0;
+  uint64_t digest = 0;
+  (void)Caught([&] {
+    const auto remembered = activation_.object().record()->value().Remember();
+    if (remembered.ok()) digest = DigestOfBytes(remembered->bytes);
+  });
+  return digest;
+}
+
 // A forwarded message has got the headers of the handler, and needs its key for the one that answers it.
-void KeyedCall::PassOn(Envelope& envelope, Turn& turn, const Headers& arrived) {
+void KeyedCall::PassOn(Envelope& envelope, Turn& turn, const Headers& arrived,
+                       NestedCalls& nested) {
   if (turn.disposition != Disposition::kForward) return;
+  const auto* const to = dynamic_cast<GrainProxyCell*>(turn.forward_to);
+  if (nested.has_diverged() || (to == nullptr && !envelope.signature->is_read)) {
+    if (Status noted = nested.BeforeOtherWork(); !noted.ok()) {
+      Undecide(turn, &envelope);
+      return Answer(envelope, noted);
+    }
+  }
   if (!derived_) {
     const Header with_key[] = {{kIdempotencyKeyHeader, arrived.Find(kIdempotencyKeyHeader)}};
     envelope.extra->headers = envelope.extra->headers.With(with_key).value_or(arrived);
@@ -188,7 +214,6 @@ void KeyedCall::PassOn(Envelope& envelope, Turn& turn, const Headers& arrived) {
   }
   // It gets another id, because it may come back to a grain that has saved for it.
   derived_->id = kDerivedIdMark + StoredReplies::IdOf("", "", derived_->id).substr(1);
-  const auto* const to = dynamic_cast<GrainProxyCell*>(turn.forward_to);
   if (to != nullptr &&
       derived_->AddTo(envelope, {activation_.grain_id(), to->grain_id(), wire_->type_name()}))
     return;
@@ -200,12 +225,20 @@ void KeyedCall::PassOn(Envelope& envelope, Turn& turn, const Headers& arrived) {
 Status KeyedCall::End(Envelope& envelope, const Turn& turn, const CopiedAsk* copy,
                       const NestedCalls& nested) {
   Status result = copy == nullptr ? Status() : copy->status();
-  const bool has_acted = turn.effects.acted() || replies().WasWritten(&envelope);
+  const bool has_acted = turn.effects.acted() || replies().WasWritten(&envelope) ||
+                         DigestOfState(envelope) != state_before_;
   const bool has_effects = has_acted || (turn.effects.any() && nested.has_sent());
   const bool is_transient = InvitesRetry(result);
   // Without effects a retry runs the handler again. Only a caller that has chosen its key gets the same reply.
-  if (!has_effects && (is_transient || (!nested.has_other_work() && (copy == nullptr || derived_))))
+  if (!has_effects &&
+      (is_transient || (!nested.has_other_work() && (copy == nullptr || derived_)))) {
+    replies().Withdraw(&envelope);
     return result;
+  }
+  if (copy != nullptr && !is_transient && nested.has_diverged()) {
+    replies().End(&envelope, StoredReply::kInterrupted, "");
+    return Repeat({.outcome = StoredReply::kInterrupted, .bytes = {}, .expires = {}}).status();
+  }
   if ((is_transient || copy == nullptr) && !has_acted && nested.MayResume(result)) {
     replies().End(&envelope, StoredReply::kResumable, nested.Encode());
     return WithRetryAdvice(result, Reason::kResumable);

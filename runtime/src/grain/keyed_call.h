@@ -54,8 +54,10 @@ class KeyedCall {
   // Returns true if the call was sent before, and the grain may have lost its reply.
   bool MayHaveForgotten() const;
   void Handle(Envelope& envelope, Context& context, NestedCalls& nested);
+  // Returns a digest of the State in memory, or 0 if the call needs none or the State cannot be encoded.
+  uint64_t DigestOfState(const Envelope& envelope) const;
   // Gives its key back to a message that the handler has put aside.
-  void PassOn(Envelope& envelope, Turn& turn, const Headers& arrived);
+  void PassOn(Envelope& envelope, Turn& turn, const Headers& arrived, NestedCalls& nested);
   // Stores the outcome if a retry needs it, and returns the error for the caller. `copy` is null after an
   // exception. Suspends.
   Status End(Envelope& envelope, const Turn& turn, const CopiedAsk* copy,
@@ -73,6 +75,7 @@ class KeyedCall {
   const WireEntry* wire_ = nullptr;
   std::optional<RequestDigest> digest_;  // with a key of the caller
   std::optional<DerivedKey> derived_;    // otherwise
+  uint64_t state_before_ = 0;            // from DigestOfState()
 };
 
 }  // namespace quern::internal

@@ -1,6 +1,5 @@
 #include "grain/nested_calls.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
@@ -9,11 +8,11 @@
 #include "codec/value_digest.h"
 #include "grain/activation.h"
 #include "grain/grain_proxy.h"
+#include "grain/lock_messages.h"
 #include "grain/request_digest.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/internal/named_kind.h"
-#include "record/record.h"
 
 namespace quern::internal {
 
@@ -42,19 +41,57 @@ bool ReturnsReply(const GrainKind& kind, const Signature* signature) {
 
 Status NestedCalls::BeforeSend(Cell& target, Envelope& envelope) {
   const auto* const grain = target.is_proxy() ? dynamic_cast<GrainProxyCell*>(&target) : nullptr;
+  // The commit of a transaction is a save of its caller.
+  const bool is_for_lock = grain != nullptr && grain->wire()->kind == transaction::LockApi::kKind;
+  if (envelope.signature->is_read || is_for_lock) return absl::OkStatus();
   const WireEntry* const wire = grain == nullptr ? nullptr : grain->wire()->Find(envelope);
-  const absl::MutexLock lock(&mutex_);
+  absl::ReleasableMutexLock lock(&mutex_);
   ++sent_;
   sent_after_stop_ |= activation_.StopRequested();
-  const StatusOr<bool> is_deduplicated =
-      wire == nullptr ? false : AddKey(grain->grain_id(), *wire, envelope);
-  is_repeatable_ = is_repeatable_ && is_deduplicated.value_or(false) && !may_undo_ &&
+  const size_t owed_before = owed_;
+  const bool is_deduplicated = wire != nullptr && AddKey(grain->grain_id(), *wire, envelope);
+  is_repeatable_ = is_repeatable_ && is_deduplicated && !may_undo_ &&
                    &target.services() == &activation_.services() && TargetsKnowKeys();
-  return is_deduplicated.status();
+  if (owed_ == owed_before || has_diverged_) {
+    Status allowed = CheckNewEffect(envelope.signature->message_name);
+    if (!allowed.ok()) return allowed;
+  } else if (is_repeatable_) {
+    return absl::OkStatus();  // the note of the earlier run has it
+  }
+  // An offloaded function has been noted as other work.
+  if (CurrentTurn() == nullptr) return absl::OkStatus();
+  const bool may_resume = is_repeatable_ && !has_other_work_ && calls_.size() <= kNotedCallsMax;
+  std::string note = may_resume ? Encode() : "";
+  lock.Release();
+  return store_note_(std::move(note));
 }
 
-StatusOr<bool> NestedCalls::AddKey(const GrainId& target, const WireEntry& wire,
-                                   Envelope& envelope) {
+Status NestedCalls::BeforeOtherWork() {
+  absl::ReleasableMutexLock lock(&mutex_);
+  has_other_work_ = true;
+  if (Status allowed = CheckNewEffect("work without a key"); !allowed.ok()) return allowed;
+  lock.Release();
+  return store_note_("");
+}
+
+// The earlier run has made its calls before any save, or its note would say that no run may follow.
+Status NestedCalls::BeforeSave() {
+  const absl::MutexLock lock(&mutex_);
+  return CheckNewEffect("a save");
+}
+
+Status NestedCalls::CheckNewEffect(std::string_view effect) {
+  if (!has_diverged()) return absl::OkStatus();
+  has_diverged_ = true;
+  is_repeatable_ = false;
+  return WithReason(
+      absl::DeadlineExceededError(absl::StrCat(
+          std::string(effect), " was refused, because the handler of ", activation_.Path(),
+          " has not made the calls that an earlier run with this key may have made")),
+      Reason::kFinal);
+}
+
+bool NestedCalls::AddKey(const GrainId& target, const WireEntry& wire, Envelope& envelope) {
   const DerivedKey::Call call{activation_.grain_id(), target, wire.type_name()};
   if (TakesNoDerivedKey(target, call.type)) return false;
   const GrainKind* const kind = activation_.services().grain_kinds().Find(target.kind);
@@ -71,9 +108,7 @@ StatusOr<bool> NestedCalls::AddKey(const GrainId& target, const WireEntry& wire,
                                            absl::StrCat(request, ordinals_[request]++)),
                  .expires = expires_};
   key.id[0] = kDerivedIdMark;
-  const StatusOr<bool> is_repeated = NoteCall(key.id, call);
-  if (!is_repeated.ok()) return is_repeated;
-  if (*is_repeated) key.sent_since = since_;
+  if (AddCall(key.id, call)) key.sent_since = since_;
   if ((own_key.empty() && !key.AddTo(envelope, call)) || kind == nullptr || ignores_keys)
     return false;
   may_leave_cluster_ |= kind->options.placement.scope != GrainScope::kDatacenter;
@@ -81,49 +116,31 @@ StatusOr<bool> NestedCalls::AddKey(const GrainId& target, const WireEntry& wire,
   return own_key.empty() || kind->options.keep_replies >= activation_.kind().options.keep_replies;
 }
 
-StatusOr<bool> NestedCalls::NoteCall(const std::string& id, const DerivedKey::Call& call) {
+bool NestedCalls::AddCall(const std::string& id, const DerivedKey::Call& call) {
   const uint64_t number = DigestOfBytes(id);
   if (const auto known = calls_.find(number); known != calls_.end()) {
+    if (known->second.is_owed) --owed_;
     return std::exchange(known->second.is_owed, false);
   }
-  const uint64_t topic = DigestOfBytes(call.target.kind + "/" + std::string(call.type));
-  const auto is_replaced = [topic](const auto& other) {
-    return other.second.is_owed && other.second.topic == topic;
-  };
-  if (is_resumed_ && std::ranges::any_of(calls_, is_replaced)) {
-    return WithReason(
-        absl::DeadlineExceededError(absl::StrCat(
-            std::string(call.type), " was not sent to ", call.target.ToString(),
-            ", because it differs from the call that an earlier run of the handler has made")),
-        Reason::kFinal);
-  }
   has_later_call_ = !calls_.empty();
-  if (calls_.size() <= kResumableCallsMax) calls_[number] = {.topic = topic};
+  if (calls_.size() <= kResumableCallsMax)
+    calls_[number] = {.topic = DigestOfBytes(call.target.kind + "/" + std::string(call.type))};
   return false;
 }
 
 // After a failure a handler may undo or repeat its calls. A second run in which nothing fails would take the
-// undone ones for done, so none may follow a crash from here on.
+// undone ones for done, so the note of the next call lets none follow.
 void NestedCalls::OnFailedAsk(const Status& error) {
-  {
-    const absl::MutexLock lock(&mutex_);
-    met_transient_error_ |= InvitesRetry(error);
-    is_repeatable_ &= ReasonOf(error) != Reason::kFinal;
-    if (!CurrentTurn()->effects.any()) {  // no call has run, so the next one is the first again
-      ordinals_.clear();
-      calls_.clear();
-      sent_ = 0;
-      return;
-    }
-    if (calls_.empty() || (sent_ < 2 && !InvitesRetry(error))) return;
+  const absl::MutexLock lock(&mutex_);
+  met_transient_error_ |= InvitesRetry(error);
+  is_repeatable_ &= ReasonOf(error) != Reason::kFinal;
+  if (!CurrentTurn()->effects.any()) {  // no call has run, so the next one is the first again
+    ordinals_.clear();
+    calls_.clear();
+    sent_ = 0;
+  } else if (!calls_.empty() && (sent_ >= 2 || InvitesRetry(error))) {
     may_undo_ = true;
   }
-  activation_.object().record()->parts().replies().MarkInterrupted(&envelope_);
-}
-
-void NestedCalls::OnOtherWork() {
-  const absl::MutexLock lock(&mutex_);
-  has_other_work_ = true;
 }
 
 bool NestedCalls::TargetsKnowKeys() const {
@@ -171,6 +188,7 @@ bool NestedCalls::Resume(std::string_view bytes) {
   for (uint64_t topic = 0; !input.empty(); calls_[number] = {.topic = topic, .is_owed = true}) {
     if (!input.Varint(&number) || !input.Varint(&topic)) return false;
   }
+  owed_ = calls_.size();
   is_resumed_ = true;
   return now < expires_ && TargetsKnowKeys();
 }

@@ -1,48 +1,36 @@
 #include "quern/runtime/internal/numbered_keys.h"
 
+#include <atomic>
 #include <map>
 #include <string>
 
 #include <absl/cleanup/cleanup.h>
 #include <absl/strings/str_cat.h>
 
-#include "cell/turn.h"
-#include "grain/grain_proxy.h"
-#include "grain/nested_calls.h"
 #include "grain/services.h"
-#include "messaging/envelope_extra.h"
+#include "grain/unkeyed_calls.h"
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/context.h"
 
 namespace quern::internal {
 namespace {
 
-class NumberedKeys final : public CallKeys {
+class NumberedKeys final : public UnkeyedCalls {
  public:
   explicit NumberedKeys(std::string_view key) : key_(key) {}
 
-  Status BeforeSend(Cell& target, Envelope& envelope) override {
-    auto* const grain = target.is_proxy() ? dynamic_cast<GrainProxyCell*>(&target) : nullptr;
-    const WireEntry* const wire = grain == nullptr ? nullptr : grain->wire()->Find(envelope);
-    const Headers headers = HeadersOf(envelope);
-    if (wire == nullptr || !headers.Find(kIdempotencyKeyHeader).empty()) return absl::OkStatus();
-    const GrainId& id = grain->grain_id();
-    const GrainKind* const kind =
-        static_cast<GrainServices&>(target.services()).grain_kinds().Find(id.kind);
-    if (TakesNoDerivedKey(id, wire->type_name()) || IgnoresKeys(kind, envelope.signature))
-      return absl::OkStatus();
-    const std::string call = StoredReplies::IdOf(id.ToString(), wire->type_name(), key_);
-    const absl::MutexLock lock(&mutex_);
-    const std::string key = absl::StrCat(call, ".", counts_[call]++);
-    const Header added[] = {{kIdempotencyKeyHeader, key}};
-    const StatusOr<Headers> with_key = headers.With(added);
-    if (with_key.ok()) SetHeaders(envelope, *with_key);
-    return with_key.status();
-  }
-  void OnFailedAsk(const Status& /*error*/) override {}
-  void OnOtherWork() override {}
-
  private:
+  Status BeforeCall(GrainProxyCell& grain, const WireEntry& wire, Envelope& envelope) override {
+    const GrainId& id = grain.grain_id();
+    const GrainKind* const kind =
+        static_cast<GrainServices&>(grain.services()).grain_kinds().Find(id.kind);
+    if (IgnoresKeys(kind, envelope.signature))
+      return UnkeyedCalls::BeforeCall(grain, wire, envelope);
+    const std::string call = StoredReplies::IdOf(id.ToString(), wire.type_name(), key_);
+    const absl::MutexLock lock(&mutex_);
+    return AddHeader(envelope, {kIdempotencyKeyHeader, absl::StrCat(call, ".", counts_[call]++)});
+  }
+
   const std::string_view key_;
   absl::Mutex mutex_;
   std::map<std::string, uint64_t> counts_ ABSL_GUARDED_BY(mutex_);
@@ -51,10 +39,12 @@ class NumberedKeys final : public CallKeys {
 }  // namespace
 
 void RunWithNumberedKeys(Context& context, std::string_view key, absl::FunctionRef<void()> work) {
-  NumberedKeys keys(key);
-  context.turn().keys = &keys;
-  const absl::Cleanup without_keys = [&context] { context.turn().keys = nullptr; };
-  work();
+  // A tell looks for keys only in a turn with an output.
+  static constinit const std::atomic<OutputGate*> no_gate = nullptr;
+  Turn& turn = context.turn();
+  turn.output = &no_gate;
+  const absl::Cleanup without_output = [&turn] { turn.output = nullptr; };
+  NumberedKeys(key).Run(turn, work);
 }
 
 }  // namespace quern::internal

@@ -13,6 +13,7 @@
 #include "quern/runtime/internal/scrub.h"
 #include "quern/runtime/internal/system_access.h"
 #include "record/record_transaction.h"
+#include "scheduler/call_keys.h"
 
 namespace quern::internal {
 namespace {
@@ -102,6 +103,10 @@ Status Record::Save(bool clears, WriteMode mode) {
     return ErasedMeanwhile(queue_.id());
   }
   if (Status idle = parts_.CheckNoUpdate(); !idle.ok()) return Fail(std::move(idle));
+  const Turn* const turn = CurrentTurn();
+  if (turn != nullptr && turn->keys != nullptr) [[unlikely]] {
+    if (Status allowed = turn->keys->BeforeSave(); !allowed.ok()) return Fail(std::move(allowed));
+  }
   if (transaction_ != nullptr && transaction_->DefersSave(clears)) return host()->state_lost();
   // Everything is collected before the first wait. Changes that other handlers or fibers make during a
   // wait belong to their own saves, which follow in the order of their calls.
@@ -112,8 +117,8 @@ Status Record::Save(bool clears, WriteMode mode) {
   if (has_second_value_ || !parts_.mistake().ok()) saved.Update(CheckMembers());
   if (HoldsSaves()) mode = WriteMode::kHoldForReply;
   // Under a derived key, a writer on another worker must not take a held save ahead of its reply either.
-  if (const Turn* const turn = keeps_value_ && mode == WriteMode::kHold ? CurrentTurn() : nullptr;
-      turn != nullptr && parts_.StoresReplyOf(turn->envelope)) {
+  if (keeps_value_ && mode == WriteMode::kHold && turn != nullptr &&
+      parts_.StoresReplyOf(turn->envelope)) {
     mode = WriteMode::kHoldForReply;
   }
   // A conflict must fail no other call, so this save shares no write.

@@ -135,7 +135,9 @@ Status StoredReplies::Load() {
 
 // The value that is saved now may have the changes of each running call, even if that ends before the write.
 StatusOr<PartChange> StoredReplies::Collect(bool /*clears*/) {
-  for (Running& call : running_) call.was_written = call.has_begun;
+  for (Running& call : running_) {
+    if (call.has_begun && !std::exchange(call.was_written, true)) call.is_in_image = false;
+  }
   return PartChange();
 }
 
@@ -156,9 +158,9 @@ RecordPart::OnStored StoredReplies::BeforeWrite() {
     written +=
         EntryOfReply({std::string(kIdOfDropped), 0, dropped_until_}, StoredReply::kInterrupted, "");
   }
-  for (const Running& call : running_) {
-    if (call.was_written || call.is_marked)
-      written += EntryOfReply(call.request, StoredReply::kInterrupted, "");
+  for (Running& call : running_) {
+    if (call.was_written || call.note.has_value()) written += EntryOfBegun(call);
+    call.is_in_image = true;
   }
   return nullptr;
 }
@@ -317,7 +319,7 @@ StatusOr<std::optional<StoredReply>> StoredReplies::FindOrBegin(const Envelope* 
   StatusOr<std::optional<StoredReply>> stored = FindInRows(request.id, now);
   if (stored.ok() && !stored->has_value()) {
     if (text_.size() < kStoredRepliesBytesMax || keeps_rows() || request.is_derived()) {
-      std::ranges::find(running_, envelope, &Running::envelope)->has_begun = true;
+      CallOf(envelope).has_begun = true;
       return stored;
     }
     stored = absl::ResourceExhaustedError(absl::StrCat(
@@ -334,12 +336,48 @@ void StoredReplies::BeginAgain(const Envelope* envelope, const KeyedRequest& req
       {.envelope = envelope, .request = request, .has_begun = true, .replaces = true});
 }
 
-// A save has marked its call before it holds the front of the queue, so its own asks do not wait for that here.
-void StoredReplies::MarkInterrupted(const Envelope* envelope) {
-  Running& call = *std::ranges::find(running_, envelope, &Running::envelope);
-  if (call.was_written || std::exchange(call.is_marked, true)) return;
+StoredReplies::Running& StoredReplies::CallOf(const Envelope* envelope) {
+  return *std::ranges::find(running_, envelope, &Running::envelope);
+}
+
+std::string StoredReplies::EntryOfBegun(const Running& call) {
+  const bool may_resume =
+      !call.was_written && !call.is_erased && call.note.has_value() && !call.note->empty();
+  return may_resume ? EntryOfReply(call.request, StoredReply::kResumable, *call.note)
+                    : EntryOfReply(call.request, StoredReply::kInterrupted, "");
+}
+
+Status StoredReplies::Note(const Envelope* envelope, std::string calls) {
+  // The commit of a transaction marks the call, and what a write itself sends may be repeated.
+  if (record().transaction() != nullptr || record().queue().CallerIsAtFront() ||
+      CurrentTurn()->output == nullptr || CallOf(envelope).needs_no_note) {
+    return absl::OkStatus();
+  }
+  if (Running& call = CallOf(envelope);
+      !call.was_written && call.note != "" && call.note != calls) {
+    call.note = std::move(calls);
+    call.is_in_image = false;
+  }
+  // The write of another fiber may have the entry, and not be stored yet.
+  const WriteQueue::Front front(record().queue());
+  if (!CallOf(envelope).is_in_image) {
+    const HarmlessCalls harmless;
+    record().WriteImage(WriteMode::kHoldForReply).IgnoreError();
+  }
+  if (const Status& lost = record().host()->state_lost(); !lost.ok()) return lost;
+  Running& call = CallOf(envelope);
+  call.needs_no_note = call.is_in_image && (call.was_written || call.note == "");
+  return absl::OkStatus();
+}
+
+void StoredReplies::Withdraw(const Envelope* envelope) {
+  if (!CallOf(envelope).note.has_value()) return;
+  const auto remove = [&] {
+    CallOf(envelope).note.reset();
+    Forget(envelope);
+  };
   const HarmlessCalls harmless;
-  record().Commit(*this, {}, WriteMode::kHoldForReply).IgnoreError();
+  record().Commit(*this, {std::cref(remove)}, WriteMode::kHold).IgnoreError();
 }
 
 bool StoredReplies::WasWritten(const Envelope* envelope) const {
@@ -359,13 +397,16 @@ void StoredReplies::Remove(const Envelope* envelope, std::optional<uint8_t> outc
                            std::string_view bytes) {
   const auto call = std::ranges::find(running_, envelope, &Running::envelope);
   if (call == running_.end()) return;
-  if (outcome.has_value() || call->was_written) {
+  if (outcome.has_value() || call->was_written || call->note.has_value()) {
     std::string& text = call->request.is_derived() ? derived_ : text_;
     const size_t former = call->replaces ? PlaceOfReply(text, call->request.id) : std::string::npos;
     if (former != std::string::npos) text.erase(former, text.find(',', former) + 1 - former);
-    text += call->is_erased
-                ? EntryOfReply(call->request, StoredReply::kErased, "")
-                : EntryOfReply(call->request, outcome.value_or(StoredReply::kInterrupted), bytes);
+    if (call->is_erased) {
+      text += EntryOfReply(call->request, StoredReply::kErased, "");
+    } else {
+      text +=
+          outcome.has_value() ? EntryOfReply(call->request, *outcome, bytes) : EntryOfBegun(*call);
+    }
     last_expiry_ = std::max(last_expiry_, call->request.expires);
   }
   running_.erase(call);

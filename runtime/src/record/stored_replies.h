@@ -67,14 +67,18 @@ class StoredReplies final : public RecordPart {
   bool HoldsSavesOf(const Envelope* envelope) const;
   // Returns true if the record has been saved while the call ran. It counts as interrupted there.
   bool WasWritten(const Envelope* envelope) const;
-  // Stores the call as interrupted, before anything leaves that its handler sends from now on. Suspends.
-  void MarkInterrupted(const Envelope* envelope);
+  // Stores that the call has begun, before anything leaves that its handler sends from now on. A retry after a
+  // crash finds it resumable with these `calls`, or for good as interrupted if they are empty. Fails as
+  // State::SaveSoon() does. Suspends while another fiber writes.
+  Status Note(const Envelope* envelope, std::string calls);
   // Returns the latest expiry of a reply for a derived key that was dropped for lack of room.
   WallTime dropped_until() const { return dropped_until_; }
 
   // Ends a call, and saves its reply without waiting for the write. Suspends.
   void End(const Envelope* envelope, uint8_t outcome, std::string_view bytes);
-  // Ends a call without a reply, if it still runs. It is forgotten, unless it was written.
+  // Ends a call that has had no effect, and removes its note. Suspends.
+  void Withdraw(const Envelope* envelope);
+  // Ends a call without a reply, if it still runs. It is forgotten, unless it was written or noted.
   void Forget(const Envelope* envelope);
 
   // Returns when a write should follow the last one, to remove expired replies.
@@ -100,11 +104,16 @@ class StoredReplies final : public RecordPart {
     KeyedRequest request;
     bool has_begun = false;  // false while its id is looked up
     bool was_written = false;
-    bool is_marked = false;
+    std::optional<std::string> note = {};  // the `calls` of Note()
+    bool is_in_image = true;               // the last write has `was_written` and `note`
+    bool needs_no_note = false;            // all that it sends follows a write with "interrupted"
     bool replaces = false;
     bool is_erased = false;
   };
 
+  Running& CallOf(const Envelope* envelope);
+  // Returns the entry for a call that has begun, and has no reply.
+  static std::string EntryOfBegun(const Running& call);
   void Remove(const Envelope* envelope, std::optional<uint8_t> outcome, std::string_view bytes);
   void Expire(WallTime now);
   void UpdateDue(WallTime now);

@@ -13,9 +13,11 @@ WriteQueue::Front::Front(WriteQueue& queue) ABSL_NO_THREAD_SAFETY_ANALYSIS
       holds_mailbox_(cell_.reentrant() && cell_.Interleaving()->has_away()) {
   if (holds_mailbox_) cell_.Interleaving()->BeginHold();
   queue_.front_.Lock();
+  queue_.at_front_ = CurrentTurn();
 }
 
 WriteQueue::Front::~Front() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+  queue_.at_front_ = nullptr;
   queue_.front_.Unlock();
   cell_.EndAnswerWait(holds_mailbox_);
 }

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "cell/turn.h"
 #include "quern/runtime/fiber_sync.h"
 #include "quern/runtime/internal/record_part.h"
 #include "record/record_host.h"
@@ -61,6 +62,9 @@ class WriteQueue {
   // Its revision may be read only while no write is under way.
   const StateClaim& claim() const { return claim_; }
 
+  // Returns true if the calling fiber has the Front.
+  bool CallerIsAtFront() const { return at_front_ != nullptr && at_front_ == CurrentTurn(); }
+
   // Writes, or leaves that to the HeldSaves. Call it at the Front. Fails as State::Save() does. Suspends.
   Status Push(Write& write, WriteMode mode);
 
@@ -78,6 +82,7 @@ class WriteQueue {
  private:
   RecordHost* host_ = nullptr;
   FiberMutex front_;
+  const Turn* at_front_ = nullptr;
   StateClaim claim_;
   std::unique_ptr<JointWrite> joint_;
   uint64_t pushed_ = 0;

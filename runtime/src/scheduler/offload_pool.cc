@@ -43,9 +43,7 @@ constinit thread_local const ScheduledTurn* OffloadPool::offloader_ = nullptr;
 Status RunOffloaded(const std::function<void()>& body) {
   Worker* worker = Worker::Current();
   if (worker == nullptr) return RunHere(body);
-  if (Status saved = AwaitOutputGate(); !saved.ok()) return saved;
-  if (const ScheduledTurn* turn = worker->turn(); turn != nullptr && turn->keys != nullptr)
-    turn->keys->OnOtherWork();
+  if (Status ready = AwaitOtherWork(); !ready.ok()) return ready;
   return worker->scheduler().environment().schedulers().offload_pool().Run(body);
 }
 

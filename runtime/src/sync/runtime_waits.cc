@@ -6,6 +6,7 @@
 
 #include "cell/turn.h"
 #include "grain/keyed_call.h"
+#include "scheduler/call_keys.h"
 #include "scheduler/environment.h"
 #include "scheduler/output_gate.h"
 #include "scheduler/scheduler.h"
@@ -58,7 +59,7 @@ constexpr RuntimeWaits Table(bool on_fiber) {
               [] {
                 const ScheduledTurn* const turn = CurrentScheduledTurn();
                 if (turn != nullptr) turn->effects.NoteAction();
-                return AwaitOutputGate();
+                return AwaitOtherWork();
               },
           .await_saves = &AwaitOutputGate,
           .awaits_reply = &KeyedCall::HasHeldSave,

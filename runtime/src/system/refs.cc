@@ -20,7 +20,7 @@
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
 #include "routing/router_cell.h"
-#include "scheduler/output_gate.h"
+#include "scheduler/call_keys.h"
 #include "system/actor_refs.h"
 #include "system/system_core.h"
 
@@ -35,8 +35,9 @@ bool SpawnsHelper(const SpawnRequest& request) {
 
 // A helper of Quern shows nothing of a grain's state, and may be spawned under a lock.
 Status AwaitSavesBefore(const SpawnRequest& request) {
-  if (ClosedGateOf(CurrentScheduledTurn()) == nullptr) return absl::OkStatus();
-  return SpawnsHelper(request) ? Status() : AwaitOutputGate();
+  const ScheduledTurn* const turn = CurrentScheduledTurn();
+  if (turn == nullptr || turn->output == nullptr) return absl::OkStatus();
+  return SpawnsHelper(request) ? Status() : AwaitOtherWork();
 }
 
 // Returns the cell for a Ref with the `wanted` messages to an actor that was found. That is the

@@ -13,7 +13,7 @@
 #include "network/router_call.h"
 #include "quern/runtime/internal/spawn.h"
 #include "quern/runtime/logger.h"
-#include "scheduler/output_gate.h"
+#include "scheduler/call_keys.h"
 #include "system/actor_refs.h"
 #include "system/spawn_notes.h"
 #include "system/system_core.h"
@@ -60,7 +60,7 @@ void Remember(SystemCore& core, Cell& cell, const ActorSpawn& spawn, SpawnNote n
 StatusOr<CellPtr<Cell>> SpawnRemote(SystemCore* core, const SpawnPlace& where,
                                     std::string_view name, const WireTable& wire,
                                     std::string arguments, const SpawnOptions& options) {
-  if (Status saved = AwaitOutputGate(); !saved.ok()) return saved;
+  if (Status saved = AwaitOtherWork(); !saved.ok()) return saved;
   const auto note = std::make_shared<SpawnNote>();  // the router may answer after the deadline
   const ActorSpawn spawn{.datacenter = where.datacenter,
                          .node = where.node,

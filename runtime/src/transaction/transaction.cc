@@ -13,6 +13,7 @@
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/system_access.h"
 #include "record/record_transaction.h"
+#include "scheduler/call_keys.h"
 #include "transaction/lock_set.h"
 
 namespace quern {
@@ -161,13 +162,16 @@ Status Transaction::Impl::Fail(const Status& why) {
 Status Transaction::Impl::End(const Status& returned) {
   if (own_ != nullptr) failure_.Update(caller_->object().state_lost());
   if (!failure_.ok() || !returned.ok()) return failure_;
-  if (own_ != nullptr && (own_->has_saved() || (has_key_ && locks_->has_saved())))
+  if (turn_ != nullptr && turn_->keys != nullptr && locks_->has_saved()) {
+    if (Status allowed = turn_->keys->BeforeSave(); !allowed.ok()) return Fail(allowed);
+  }
+  const bool has_effects = locks_->has_saved() || locks_->has_sent();
+  if (own_ != nullptr && (own_->has_saved() || (has_key_ && (has_effects || own_->has_sent()))))
     return Fail(CommitWithCaller());
   Status stored = locks_->Prepare().status();
   if (stored.ok()) stored = locks_->Commit();
   const bool may_be_stored = stored.ok() || absl::IsDeadlineExceeded(stored);
-  if (turn_ != nullptr && may_be_stored && (locks_->has_saved() || locks_->has_sent()))
-    turn_->effects.NoteAction();
+  if (turn_ != nullptr && may_be_stored && has_effects) turn_->effects.NoteAction();
   if (own_ != nullptr && stored.ok()) std::exchange(own_, nullptr)->Confirm(0);
   return Fail(stored);
 }

@@ -9,17 +9,18 @@
 // of the handler: its saves do not wait, as State::SaveSoon() describes. After a save, Publish() returns at
 // once with empty counts, unless it is durable, and its message follows the write.
 //
-// The handler's asks and tells to grains get keys that are derived from its own. So if it runs again after a
-// crash or a timeout, kinds with keep_replies do not repeat them (docs/use/http.md). Such a key is not among
-// the headers that a handler sees, and saves wait under it. A call with a key also fails with:
+// A retry repeats no ask or tell of the handler (docs/use/http.md). Each is noted in the grain's record before
+// it leaves, unless it has kQuernRead, and gets a key that is derived from the handler's own. After a crash or a
+// timeout the handler runs again only if kinds with keep_replies deduplicate all of them. A derived key is not
+// among the headers that a handler sees, and saves wait under it. A call with a key also fails with:
 //
 //   ALREADY_EXISTS      The key was used for a message with other values.
 //   DEADLINE_EXCEEDED   With Reason::kResumable a retry runs the handler again; with Reason::kFinal it does not.
 //   FAILED_PRECONDITION  The node of the grain runs a version of Quern that ignores keys.
 //   INVALID_ARGUMENT    The kind keeps no replies, the grain has no State, or the handler takes a Deferred.
 //   RESOURCE_EXHAUSTED  The store keeps no rows, and the replies of the grain fill kStoredRepliesBytesMax.
-//   UNKNOWN             The first call has had effects, but no reply is stored: its handler threw, it
-//                       waited after a save and its node crashed, or the reply was too large.
+//   UNKNOWN             The first call has had effects, but no reply is stored: its handler threw, its
+//                       node crashed after a save or a call that cannot be repeated, or the reply was too large.
 //
 // Constants only.
 
@@ -45,6 +46,8 @@ inline constexpr size_t kStoredReplyBytesMax = 64 << 10;
 inline constexpr size_t kDerivedRepliesBytesMax = 128 << 10;
 // A handler that has made more calls under one key does not run again after a timeout.
 inline constexpr size_t kResumableCallsMax = 1024;
+// Likewise after a crash. Each of these calls may cost a write.
+inline constexpr size_t kNotedCallsMax = 32;
 
 }  // namespace quern
 

@@ -83,7 +83,8 @@ class Ref {
   explicit operator bool() const { return static_cast<bool>(cell_); }
 
   // Puts the message into the target's mailbox. Never waits, never fails silently: the result says
-  // whether the message was accepted. Thread-safe.
+  // whether the message was accepted. Thread-safe. As an exception, under an idempotency key it and AskAsync()
+  // wait for a save of another fiber of the grain (call_headers.h).
   template <typename M>
     requires Accepts<Api, M>
   TellResult Tell(M&& message) const {

@@ -15,7 +15,7 @@ class Context;
 namespace quern::internal {
 
 // Runs `work` on the turn of `context`. Its n-th call of one type to one grain gets the same key in each run
-// with this `key`, unless the call has one, or this node knows that the grain keeps no reply for it.
+// with this `key`, unless the call has one. A grain that is known to keep no reply for it may only read.
 void RunWithNumberedKeys(Context& context, std::string_view key, absl::FunctionRef<void()> work);
 
 }  // namespace quern::internal
