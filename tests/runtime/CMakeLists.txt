@@ -106,6 +106,7 @@ quern_runtime_test(
     grain_timers_test.cc
     grain_workers_test.cc
     named_actor_test.cc
+    hook_mistake_test.cc
     hazard_pointers_test.cc
     state_migration_test.cc)
 

@@ -59,6 +59,9 @@ StatusOr<CellPtr<ActorNode>> ActorCell::Spawn(ActorNode& parent, const SpawnRequ
   const SpawnOptions* const options = request.options;
   std::unique_ptr<PolicyMailbox> mailbox;
   Scheduler* scheduler = nullptr;
+  if (const ActorClass& its = *request.factory->actor_class; !its.hook_mistake.empty()) {
+    return RefuseHooks(its.name, its.hook_mistake);
+  }
   if (request.name.has_value()) {
     if (Status valid = ActorName::Validate(*request.name); !valid.ok()) return valid;
   }

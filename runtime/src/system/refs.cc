@@ -123,6 +123,12 @@ CellPtr<Cell> GrainProxy(SystemCore* core, const WireTable& wire, std::string_vi
   return CellPtr<Cell>::Adopt(new GrainProxyCell(*core, &wire, GrainId(kind, key)));
 }
 
+Status RefuseHooks(std::string_view class_name, std::string_view mistake) {
+  return absl::InvalidArgumentError(absl::StrCat("the class ", std::string(class_name),
+                                                 " is refused, because ", std::string(mistake),
+                                                 "; if it is no hook, give it another name"));
+}
+
 Status HostKind(SystemCore* core, const HostedActorKind& kind) {
   if (core->foreign()) return core->ForeignError();
   return core->actor_kinds().Add(kind);
@@ -194,6 +200,7 @@ StatusOr<CellPtr<Cell>> FindChild(Cell* parent, std::string_view name,
 Status HostGrain(SystemCore* core, const GrainType& type, GrainOptions options) {
   if (core->foreign()) return core->ForeignError();
   if (core->forked()) return core->Refused(absl::OkStatus());
+  if (!type.mistake.ok()) return type.mistake;
   return core->grain_host().Host(type, std::move(options));
 }
 

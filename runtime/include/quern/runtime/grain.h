@@ -57,6 +57,7 @@
 #include "quern/runtime/grain_id.h"
 #include "quern/runtime/internal/cell.h"
 #include "quern/runtime/internal/handler_table.h"
+#include "quern/runtime/internal/hook_mistake.h"
 #include "quern/runtime/internal/wire_table.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/placement.h"
@@ -233,6 +234,7 @@ struct GrainType {
   const HandlerTable* handlers = nullptr;
   const WireTable* wire = nullptr;
   std::function<GrainInstance()> make;  // called on any worker, also on several at once
+  Status mistake = {};                  // why it cannot be hosted
 };
 
 // True for a class with a handler for each message of its Api, if the messages and replies have a
@@ -279,6 +281,8 @@ GrainType GrainTypeOf(Args&&... args) {
   static_assert(ReadsAreConst<G>(static_cast<const SignaturesOf<Api>*>(nullptr)),
                 "the handler of a message with kQuernRead is const, and takes no Deferred");
   GrainType type;
+  if (!GrainHookMistake<G>().empty())
+    type.mistake = RefuseHooks(TypeName<G>(), GrainHookMistake<G>());
   type.kind = Api::kKind;
   type.handlers = &kHandlerTable<G, Api>;
   type.wire = &kWireTable<Api>;

@@ -93,7 +93,7 @@ class System : public Spawner<System> {
   // what the grains need (a client, a table, a setting): the constructor of each grain gets a copy,
   // made on the worker where it activates. Host all kinds before a network layer starts, because it
   // announces them to other nodes.
-  //   INVALID_ARGUMENT  The kind or an option is wrong.
+  //   INVALID_ARGUMENT  The kind or an option is wrong, or the class has a hook that is never called.
   //   ALREADY_EXISTS    The kind is hosted already.
   //   UNAVAILABLE       The system is stopping.
   template <typename G, typename... Args>

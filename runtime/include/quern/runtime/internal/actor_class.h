@@ -14,6 +14,7 @@
 
 #include "quern/runtime/death_watch.h"
 #include "quern/runtime/internal/handler_table.h"
+#include "quern/runtime/internal/hook_mistake.h"
 #include "quern/runtime/internal/signature.h"
 #include "quern/runtime/internal/wire_table.h"
 #include "quern/runtime/status.h"
@@ -34,7 +35,8 @@ struct ActorClass {
   Status (*on_start)(void* actor, Context& context);  // null if the class has none
   Status (*on_stop)(void* actor, Context& context);   // null if the class has none
   Thunk on_terminated;                                // null if the class has none
-  const WireTable* wire;  // null if other nodes cannot send the messages of the Api
+  const WireTable* wire;          // null if other nodes cannot send the messages of the Api
+  std::string_view hook_mistake;  // empty unless a spawn is refused
 };
 
 // Calls an OnStart or OnStop, which return void or Status and may take a Context&.
@@ -81,14 +83,9 @@ constexpr ActorClass MakeActorClass() {
   c.handlers = &kHandlerTable<A, HandledBy<A>>;
   if constexpr (std::is_base_of_v<AnyActor, A>) c.any = AnyThunk<A>();
   c.destroy = [](void* actor) { std::destroy_at(static_cast<A*>(actor)); };
-  if constexpr (
-      requires(A& a, Context& context) { a.OnStart(context); } || requires(A& a) { a.OnStart(); }) {
-    c.on_start = &CallOnStart<A>;
-  }
-  if constexpr (
-      requires(A& a, Context& context) { a.OnStop(context); } || requires(A& a) { a.OnStop(); }) {
-    c.on_stop = &CallOnStop<A>;
-  }
+  if constexpr (kTakesOnStart<A>) c.on_start = &CallOnStart<A>;
+  if constexpr (kTakesOnStop<A>) c.on_stop = &CallOnStop<A>;
+  c.hook_mistake = ActorHookMistake<A>();
   if constexpr (kHandlesTerminated<A>) c.on_terminated = &RunHandler<A, TerminatedSignature>;
   c.wire = WireTableIfAny<typename A::Api>();
   return c;

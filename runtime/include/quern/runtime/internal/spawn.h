@@ -39,7 +39,7 @@ struct SpawnRequest {
 
 // Spawns an actor as a child of `parent`, or of the root if that is null. Thread-safe; never
 // suspends.
-//   INVALID_ARGUMENT  The name or an option is invalid.
+//   INVALID_ARGUMENT  The name or an option is invalid, or the class has a hook that is never called.
 //   ALREADY_EXISTS    A living sibling has the name.
 //   UNAVAILABLE       The system or the parent is stopping.
 StatusOr<CellPtr<Cell>> SpawnActor(SystemCore* core, Cell* parent, const SpawnRequest& request);
@@ -159,6 +159,7 @@ using HostedActorMistake = typename decltype(HostedActorMistakeOf<A>())::Type;
 
 template <typename A>
 Status HostActor(SystemCore* core, HostedActorOptions options) {
+  if (!ActorHookMistake<A>().empty()) return RefuseHooks(TypeName<A>(), ActorHookMistake<A>());
   return HostKind(core, {&kWireTable<typename A::Api>, &SpawnFromEncoded<A>,
                          std::make_shared<const HostedActorOptions>(std::move(options))});
 }
