@@ -128,7 +128,7 @@ struct Parser : quern::Actor<ParserApi> {
 
 // begin: view-wrong
 struct Label {
-  std::string_view text;  // WRONG: refers to memory of the sender
+  const char* text;  // WRONG: points to memory of the sender
 };
 // end: view-wrong
 
@@ -352,7 +352,7 @@ void ShowLabel(std::string_view name) {
   Pause(stage.system, printer);
   // begin: view-sender
   std::string line = "tea";
-  printer.Tell(Label{line});
+  printer.Tell(Label{line.c_str()});
   line = "gin";  // before the printer has handled the message
   // end: view-sender
   printer.Resume().IgnoreError();

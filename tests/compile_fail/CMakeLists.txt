@@ -42,12 +42,12 @@ set(programs
   state_without_empty_value
   state_wrong_return
   strict_pointing_member
-  strict_status_reply
   throwing_destructor
   two_handlers
   uncopyable_tick
   unknown_tick
   unnamed_message
+  view_member
   view_message
   watch_without_handler
   wrong_arguments

@@ -1,13 +1,11 @@
 // A message with a member that refers to memory which its sender owns. QUERN_STRICT refuses it.
 
 #define QUERN_STRICT
-#include <string_view>
-
 #include "quern/runtime/system.h"
 
 struct Line {
   int number;
-  std::string_view text;
+  const char* text;
 };
 struct LogApi : quern::Protocol<void(Line)> {};
 

@@ -119,6 +119,7 @@ quern_runtime_test(
     magazine_test.cc
     mailbox_test.cc
     network_port_test.cc
+    points_elsewhere_test.cc
     scheduler_test.cc
     timer_wheel_test.cc)
 

@@ -206,16 +206,16 @@ struct Store : Actor<StoreApi> {
   }
 };
 
-TEST_F(DeadLettersTest, AnErrorInsideAnOkReplyIsLoggedOnce) {
+TEST_F(DeadLettersTest, AnErrorIsAnErrorEvenIfTheApiDeclaresAStatusAsItsReply) {
   auto store = system_.Spawn<Store>("store").value();
-  EXPECT_TRUE(store.Ask(Note{1}).ok());
-  EXPECT_EQ(logger_.lines().size(), 0u);
 
-  EXPECT_TRUE(store.Ask(Save{}).ok()) << "the reply itself does not change";
-  EXPECT_TRUE(store.Ask(Note{0}).ok());
+  EXPECT_EQ(store.Ask(Note{1}).value(), 1);
+  EXPECT_EQ(store.Ask(Save{}).code(), absl::StatusCode::kDataLoss);
+  EXPECT_EQ(store.Ask(Note{0}).status().code(), absl::StatusCode::kDataLoss);
+  store.Tell(Save{});
+  store.Ask(Note{1}).IgnoreError();
 
-  EXPECT_EQ(logger_.Count("a handler returned an error inside an OK reply"), 1u);
-  EXPECT_THAT(logger_.lines().back(), HasSubstr("Declare void(Message)"));
+  EXPECT_EQ(system_.dead_letters(), 1u);
 }
 
 TEST_F(DeadLettersTest, DifferentReasonsAreDifferentGroups) {

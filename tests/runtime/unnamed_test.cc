@@ -146,8 +146,8 @@ TEST_F(UnnamedTest, AnActorIsFoundByItsGeneratedNameWhileItLives) {
 TEST_F(UnnamedTest, UnnamedActorsAreListedInTheOrderOfTheirIds) {
   auto tree = SpawnTree();
   const auto leaves = tree.Ask(Grow{70}).value();  // further than one digit more
-  ASSERT_TRUE(tree.Ask(Named{"a"}).value().ok());
-  ASSERT_TRUE(tree.Ask(Named{"#"}).value().ok());
+  ASSERT_TRUE(tree.Ask(Named{"a"}).ok());
+  ASSERT_TRUE(tree.Ask(Named{"#"}).ok());
 
   const std::vector<std::string> all = Paths({.under = "/tree"});
 

@@ -318,20 +318,6 @@ bool AskAndWait(Cell* cell, Envelope* envelope, void* slot, const AskOptions& op
   return answered;
 }
 
-void ReportWrappedError(const Envelope& envelope, const Status& status) {
-  const Turn* turn = CurrentTurn();
-  if (turn == nullptr || !turn->cell->services().FirstWrappedError()) return;
-  turn->cell->services().logger().Log(
-      LogLevel::kWarn,
-      "a handler returned an error inside an OK reply: the asker sees ok() == true",
-      {{"actor", turn->cell->Path()},
-       {"message", envelope.signature->message_name},
-       {"why", status.ToString()},
-       {"advice",
-        "Declare void(Message) or Value(Message) in the Protocol; the handler may still return a "
-        "Status."}});
-}
-
 // Returns true if the error only says that the system's stop has reached another actor or grain
 // first.
 bool IsCausedByTheStop(const CellServices& services, const Status& status) {

@@ -55,9 +55,6 @@ class CellServices : public Environment {
   void CountAskBegun();
   void CountAskEnded();
 
-  // Returns true to the first caller only, which then reports the error (ReportWrappedError).
-  bool FirstWrappedError() { return !wrapped_error_.exchange(true, std::memory_order_relaxed); }
-
   // Returns the whole system, for the layers above.
   SystemCore& core() const { return core_; }
 
@@ -70,7 +67,6 @@ class CellServices : public Environment {
   MailboxCensus census_;
   HookWaits hook_waits_;
   DeadLetters dead_letters_;
-  std::atomic<bool> wrapped_error_{false};
 };
 
 }  // namespace quern::internal

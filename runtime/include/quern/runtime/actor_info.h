@@ -22,6 +22,8 @@
 namespace quern {
 
 struct ActorInfo {
+  static constexpr bool kQuernBorrows = true;  // only static text
+
   std::string path;
   std::string actor_class;
   std::string_view state;  // "starting", "running", "restarting", "stopping", ...

@@ -26,6 +26,8 @@ namespace quern {
 enum class MetricKind : uint8_t { kCounter, kGauge, kSummary };
 
 struct Metric {
+  static constexpr bool kQuernBorrows = true;  // only static text
+
   std::string_view name;  // from metric_names.h
   MetricKind kind = MetricKind::kCounter;
   std::string_view label = {};  // the label's name; "": no label

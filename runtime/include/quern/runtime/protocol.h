@@ -10,12 +10,13 @@
 // incomplete types here. Each message is listed once, and is a value: neither a pointer nor a
 // reference.
 //
-// Every handler may return an error instead of its reply. So declare void(Save), not Status(Save),
-// and int(Load), not StatusOr<int>(Load): otherwise the error arrives inside an OK.
+// Every handler may return an error instead of its reply. So Status(Save) means void(Save), and
+// StatusOr<int>(Load) means int(Load): an error never arrives inside an OK.
 //
-// If QUERN_STRICT is defined before the first header, such replies do not compile. Nor do messages
-// that are structs with a pointer or a view as a member, because they may outlive what it refers
-// to.
+// A message or a reply that holds a std::string_view or a std::span does not compile, because it may outlive
+// what that refers to. A struct whose views stay valid, such as those of literals, declares
+// `static constexpr bool kQuernBorrows = true`. If QUERN_STRICT is defined before the first header, a message
+// with a raw pointer as a member needs that, too.
 
 #ifndef QUERN_RUNTIME_PROTOCOL_H_
 #define QUERN_RUNTIME_PROTOCOL_H_
@@ -23,6 +24,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <type_traits>
+
+#include "quern/runtime/status.h"
 
 namespace quern {
 
@@ -49,6 +52,10 @@ struct SignatureParts<R(M)> {
   using Reply = R;
   using Message = M;
 };
+template <typename M>
+struct SignatureParts<Status(M)> : SignatureParts<void(M)> {};
+template <typename R, typename M>
+struct SignatureParts<StatusOr<R>(M)> : SignatureParts<R(M)> {};
 
 template <typename... Signatures>
 struct SignatureList : SignatureTag<Signatures>... {

@@ -337,24 +337,10 @@ decltype(auto) CallHandler(Target& target, Envelope* e, Context& context) {
 // Counts and logs an error that a handler returned for a tell, which has no asker to receive it.
 void ReportFailedTell(const Envelope& envelope, const Status& status);
 
-// Logs an error that reaches the asker inside an OK reply, because the Api declares a Status or
-// StatusOr as the reply type.
-void ReportWrappedError(const Envelope& envelope, const Status& status);
-
-template <typename R, typename Return>
-void LookForWrappedError(const Envelope& e, const Return& reply) {
-  if constexpr (std::is_same_v<Return, R> && std::is_same_v<R, Status>) {
-    if (!reply.ok()) ReportWrappedError(e, reply);
-  } else if constexpr (std::is_same_v<Return, R> && kIsStatusOr<R>) {
-    if (!reply.ok()) ReportWrappedError(e, reply.status());
-  }
-}
-
 // Answers an ask with what the handler returned. For a tell, reports an error.
 template <typename R, typename Return>
 void AnswerWith(Envelope* e, Return reply) {
   if (e->is_ask()) {
-    LookForWrappedError<R>(*e, reply);
     if (!ClaimReply(e)) return;
     [[maybe_unused]] const auto* const slot =
         std::construct_at(static_cast<ReplySlot<R>*>(e->ask().slot), std::move(reply));

@@ -1,15 +1,19 @@
-// Detects types that refer to memory they do not own: views, and structs with a member that is a
-// view or a pointer. It searches the members of aggregates only. In a nested struct it sees only
-// the first member.
+// Detects types that refer to memory they do not own. HoldsView() searches structs, containers, optionals,
+// tuples and variants for views. PointsElsewhere() finds raw pointers among the members of an aggregate.
 
 #ifndef QUERN_RUNTIME_INTERNAL_POINTS_ELSEWHERE_H_
 #define QUERN_RUNTIME_INTERNAL_POINTS_ELSEWHERE_H_
 
 #include <cstddef>
+#include <optional>
 #include <span>
 #include <string_view>
+#include <tuple>
 #include <type_traits>
 #include <utility>
+#include <variant>
+
+#include "quern/runtime/internal/struct_fields.h"
 
 namespace quern::internal {
 
@@ -19,6 +23,68 @@ template <typename C, typename Traits>
 inline constexpr bool kIsView<std::basic_string_view<C, Traits>> = true;
 template <typename T, size_t kExtent>
 inline constexpr bool kIsView<std::span<T, kExtent>> = true;
+
+template <typename T>
+inline constexpr bool kBorrows = requires { requires T::kQuernBorrows; };
+
+// The search ends at this depth, because a struct may hold a container of itself.
+inline constexpr int kViewDepthMax = 6;
+
+template <typename T, int kDepth = 0>
+constexpr bool HoldsView();
+
+template <int kDepth>
+struct AnyHoldsView {
+  template <typename... F>
+  constexpr auto operator()(F&... /*fields*/) const {
+    return std::bool_constant<(HoldsView<std::remove_cv_t<F>, kDepth>() || ...)>();
+  }
+};
+
+// The types that hold their template arguments.
+template <typename T>
+struct HeldTypes {
+  static constexpr bool kAreKnown = false;
+};
+template <typename... Parts>
+struct HeldTypes<std::tuple<Parts...>> {
+  static constexpr bool kAreKnown = true;
+  template <int kDepth>
+  static constexpr bool kHoldView = (HoldsView<std::remove_cv_t<Parts>, kDepth>() || ...);
+};
+template <typename First, typename Second>
+struct HeldTypes<std::pair<First, Second>> : HeldTypes<std::tuple<First, Second>> {};
+template <typename... Parts>
+struct HeldTypes<std::variant<Parts...>> : HeldTypes<std::tuple<Parts...>> {};
+template <typename T>
+struct HeldTypes<std::optional<T>> : HeldTypes<std::tuple<T>> {};
+
+template <typename T, int kDepth>
+constexpr bool HoldsView() {
+  if constexpr (kIsView<T>) {
+    return true;
+  } else if constexpr (std::is_array_v<T>) {
+    return HoldsView<std::remove_cv_t<std::remove_extent_t<T>>, kDepth>();
+  } else if constexpr (!std::is_class_v<T> || kDepth == kViewDepthMax || !requires { sizeof(T); }) {
+    return false;
+  } else if constexpr (kBorrows<T>) {
+    return false;
+  } else if constexpr (HeldTypes<T>::kAreKnown) {
+    return HeldTypes<T>::template kHoldView<kDepth + 1>;
+  } else if constexpr (requires(T& range) {
+                         range.begin();
+                         typename T::value_type;
+                       }) {
+    return HoldsView<std::remove_cv_t<typename T::value_type>, kDepth + 1>();
+  } else if constexpr (!std::is_aggregate_v<T> || requires { std::tuple_size<T>::value; }) {
+    return false;
+  } else if constexpr (constexpr int kFields = CountUsualFields<T>(); kFields > 0) {
+    return decltype(VisitFields<static_cast<unsigned>(kFields)>(std::declval<T&>(),
+                                                                AnyHoldsView<kDepth + 1>()))::value;
+  } else {
+    return false;
+  }
+}
 
 // Convert to the type of any member, and to any view or pointer.
 struct AnyMember {

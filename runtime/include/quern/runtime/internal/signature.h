@@ -54,11 +54,6 @@ struct Signature {
   bool is_read;
 };
 
-template <typename T>
-inline constexpr bool kIsStatusOr = false;
-template <typename T>
-inline constexpr bool kIsStatusOr<StatusOr<T>> = true;
-
 // The texts of compile errors: each is the return type of a deleted function.
 template <typename Message>
 struct this_message_cannot_be_moved_into_a_mailbox;
@@ -74,11 +69,13 @@ template <typename Message, typename Reply>
 struct the_reply_to_this_message_is_a_pointer_a_reference_or_a_view;
 template <typename Message, typename Reply>
 struct the_reply_to_this_message_is_over_4_KiB_box_it;
+template <typename Message>
+struct this_message_holds_a_view_use_a_string_or_a_vector_or_declare_kQuernBorrows;
+template <typename Message, typename Reply>
+struct the_reply_to_this_message_holds_a_view_use_a_string_or_a_vector_or_declare_kQuernBorrows;
 // Only with QUERN_STRICT (protocol.h).
 template <typename Message>
 struct this_message_has_a_member_that_is_a_pointer_or_a_view;
-template <typename Message, typename Reply>
-struct the_reply_to_this_message_is_a_Status_declare_void_or_the_value_alone;
 
 template <typename M, typename R>
 auto ReplyMistakeOf() {
@@ -88,10 +85,10 @@ auto ReplyMistakeOf() {
     return TypeTag<the_reply_to_this_message_is_a_pointer_a_reference_or_a_view<M, R>>();
   } else if constexpr (sizeof(R) > kMessageBytesMax) {
     return TypeTag<the_reply_to_this_message_is_over_4_KiB_box_it<M, R>>();
-#ifdef QUERN_STRICT
-  } else if constexpr (std::is_same_v<R, Status> || kIsStatusOr<R>) {
-    return TypeTag<the_reply_to_this_message_is_a_Status_declare_void_or_the_value_alone<M, R>>();
-#endif
+  } else if constexpr (HoldsView<R>()) {
+    return TypeTag<
+        the_reply_to_this_message_holds_a_view_use_a_string_or_a_vector_or_declare_kQuernBorrows<
+            M, R>>();
   } else {
     return TypeTag<void>();
   }
@@ -109,8 +106,11 @@ auto SignatureMistakeOf() {
     return TypeTag<this_message_is_over_4_KiB_box_it<M>>();
   } else if constexpr (alignof(M) > kMessageAlignmentMax) {
     return TypeTag<this_message_is_aligned_over_16_bytes_box_it<M>>();
+  } else if constexpr (HoldsView<M>()) {
+    return TypeTag<
+        this_message_holds_a_view_use_a_string_or_a_vector_or_declare_kQuernBorrows<M>>();
 #ifdef QUERN_STRICT
-  } else if constexpr (PointsElsewhere<M>()) {
+  } else if constexpr (!kBorrows<M> && PointsElsewhere<M>()) {
     return TypeTag<this_message_has_a_member_that_is_a_pointer_or_a_view<M>>();
 #endif
   } else {
@@ -125,7 +125,7 @@ constexpr Signature MakeSignature() {
   using M = typename SignatureParts<S>::Message;
   using R = typename SignatureParts<S>::Reply;
   static_assert(std::is_void_v<SignatureMistake<S>>,
-                "a message and its reply are values of at most 4 KiB: box larger");
+                "a message and its reply own their data, and have at most 4 KiB");
   Signature s{};
   s.message_name = TypeName<M>();
   s.message_type = &kMessageType<M>;

@@ -71,8 +71,10 @@ namespace internal {
 // One On() per message of the Api. The log decides what it answers.
 template <typename Signature>
 class ProbeHandler;
-template <typename R, typename M>
-class ProbeHandler<R(M)> {
+template <typename Declared, typename M>
+class ProbeHandler<Declared(M)> {
+  using R = typename quern::internal::SignatureParts<Declared(M)>::Reply;
+
  public:
   explicit ProbeHandler(ProbeLog* log) : log_(log) {}
 
