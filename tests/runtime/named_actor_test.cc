@@ -2,6 +2,7 @@
 
 #include "quern/named_actors.h"
 
+#include <functional>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -94,6 +95,16 @@ struct Room : Actor<RoomApi> {
   const std::string topic;
 };
 
+// Fails each Clear() while it is down.
+struct FailingClears : MemoryStateStore {
+  void Clear(const StateClaim& claim, Duration timeout,
+             std::function<void(StatusOr<StateClaim>)> done) override {
+    if (is_down) return done(absl::UnavailableError("the store is down"));
+    MemoryStateStore::Clear(claim, timeout, std::move(done));
+  }
+  bool is_down = false;
+};
+
 class NamedActorTest : public ::testing::Test {
  protected:
   NamedActorTest() { Restart(); }
@@ -117,7 +128,7 @@ class NamedActorTest : public ::testing::Test {
   Ref<RoomApi> lobby() { return Named<RoomApi>(*system_, "lobby"); }
 
   const std::shared_ptr<Log> log_ = std::make_shared<Log>();
-  MemoryStateStore store_;
+  FailingClears store_;
   std::unique_ptr<StepSystem> system_;
 };
 
@@ -134,6 +145,19 @@ TEST_F(NamedActorTest, ANameIsTakenFromTheSpawnUntilTheStop) {
   EXPECT_THAT(first.StopAndWait(1s), IsOk());
   EXPECT_THAT(Spawn("coffee"), IsOk());
   EXPECT_THAT(first.Ask(Topic{}), IsOkAndHolds("coffee"));
+}
+
+TEST_F(NamedActorTest, AnActorThatStopsItselfDuringAnOutageOfTheStoreStaysStopped) {
+  ASSERT_THAT(Spawn("tea"), IsOk());
+  store_.is_down = true;
+  ASSERT_THAT(lobby().Ask(Quit{}), IsOk());
+  system_->RunFor(1min);
+
+  store_.is_down = false;
+  system_->RunFor(2s);
+
+  EXPECT_THAT(Find(), StatusIs(Code::kNotFound));
+  EXPECT_THAT(*log_, ElementsAre("start tea", "stop tea"));
 }
 
 TEST_F(NamedActorTest, MessagesForAFreeNameFailAndStartNothing) {

@@ -5,16 +5,21 @@
 #include <utility>
 
 #include "cell/dead_letters.h"
+#include "grain/store_call.h"
 #include "messaging/call_chain.h"
 #include "network/hosted_options.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/logger.h"
+#include "quern/support/backoff.h"
+#include "record/record.h"
 #include "scheduler/waiter.h"
 
 namespace quern::internal {
 namespace {
 
 constexpr Duration kPauseAfterFailedStart = std::chrono::seconds(2);
+constexpr Duration kClosePauseMin = std::chrono::milliseconds(50);
+constexpr Duration kClosePauseMax = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -57,7 +62,9 @@ void NameGrain::OnDeactivate(const Status& /*why*/) {
     if (!hurry) Waiter().Wait(TimeAfter(services.clock().Now(), kPauseAfterFailedStart));
     return;
   }
-  if (const Status closed = CloseRecord(); !closed.ok()) {
+  Status closed = CloseRecord();
+  if (!closed.ok()) closed = CloseRecordAgain(std::move(closed));
+  if (!closed.ok()) {
     services.logger().Log(
         LogLevel::kWarn,
         "a named actor has stopped, but may start again: its record was not deleted",
@@ -159,6 +166,30 @@ Status NameGrain::CloseRecord() {
   if (Status cleared = record_.Clear(); !cleared.ok()) return cleared;
   ReleaseOwnName();
   return absl::OkStatus();
+}
+
+// Only this activation knows that the actor has ended, so it stays until the store knows. After a failed write
+// its State writes no more, and the revision of the record is unknown.
+Status NameGrain::CloseRecordAgain(Status failure) {
+  const GrainServices& services = activation_.services();
+  StateStore& store = *activation_.kind().state_store;
+  const Duration timeout = activation_.kind().options.state_timeout;
+  const Epoch claimed_epoch = activation_.object().record()->queue().claim().epoch;
+  support::Backoff backoff(kClosePauseMin, kClosePauseMax);
+  while (absl::IsUnavailable(failure) || absl::IsDeadlineExceeded(failure)) {
+    Waiter().Wait(TimeAfter(services.clock().Now(), backoff.Next()));
+    if (services.stopping() || activation_.StopRequested() || !activation_.MayServe()) break;
+    const auto claimed = AwaitStore<ClaimedState>(activation_, timeout, [&](auto done) {
+      store.Claim(id(), claimed_epoch, timeout, std::move(done));
+    });
+    failure = claimed.status();
+    if (!claimed.ok() || !claimed->exists) continue;
+    failure = AwaitStore<StateClaim>(activation_, timeout, [&](auto done) {
+                store.Clear(claimed->claim, timeout, std::move(done));
+              }).status();
+  }
+  if (failure.ok()) ReleaseOwnName();
+  return failure;
 }
 
 }  // namespace quern::internal

@@ -45,6 +45,8 @@ class NameGrain final : public Grain<NameApi> {
   // Returns false if there is no record yet, and this node takes no new names.
   StatusOr<bool> Keep();
   Status CloseRecord();
+  // Repeats a CloseRecord() that has failed with `failure`, for as long as this node owns the name. Suspends.
+  Status CloseRecordAgain(Status failure);
 
   NamedKind& kind_;
   Activation& activation_;
