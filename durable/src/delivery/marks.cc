@@ -68,7 +68,7 @@ Confirmation Marks::ApplyOwnStream(const delivery::Parcel& parcel,
     Close(parcel.stream, ticket);
     return confirmation;
   }
-  if (ticket == 0 || only_counts_) return ApplyMessages(parcel, handle);
+  if (ticket == 0) return ApplyMessages(parcel, handle);
   if (Find(parcel.stream) == nullptr) {
     if (const Status admitted = Admit(parcel, &confirmation); !admitted.ok()) {
       Refuse(admitted, &confirmation);
@@ -93,7 +93,7 @@ Status Marks::ApplyTick(const ScheduleTick& tick, const std::function<Status()>&
     if (Find(own) != nullptr || (of_name != nullptr && of_name->mark > due)) stream = own;
   }
   const delivery::Parcel parcel{stream, due, {std::string()}};
-  if (tick.settled.has_value() && !only_counts_) {
+  if (tick.settled.has_value()) {
     for (Entry& entry : table_.entries) {
       if (entry.life != Life::kOpen || entry.ticket != 0 || entry.stream == parcel.stream) continue;
       const auto ends_it = [&](const schedule::TickId& settled) {
@@ -183,7 +183,7 @@ Status Marks::MakeRoom(uint64_t now) {
 // An entry with a higher ticket belongs to messages that were sent after the close.
 bool Marks::Close(uint64_t stream, uint64_t ticket) {
   Entry* const entry = Find(stream);
-  if (entry == nullptr || entry->ticket > ticket || only_counts_) return entry != nullptr;
+  if (entry == nullptr || entry->ticket > ticket) return entry != nullptr;
   entry->ticket = ticket;
   entry->life = Life::kClosed;
   Trim(producers_max_);
@@ -234,10 +234,6 @@ void Codec<Marks>::Encode(const Marks& marks, std::string* out) {
 Status Codec<Marks>::Decode(std::string_view bytes, Marks* marks) {
   StatusOr<internal::MarkTable> table = internal::DecodeMarkTable(bytes);
   if (!table.ok()) return table.status();
-  if (marks->only_counts_) {
-    table->closed_through = table->expired_through = 0;
-    for (Marks::Entry& entry : table->entries) entry = {entry.stream, entry.mark};
-  }
   marks->table_ = *std::move(table);
   return absl::OkStatus();
 }

@@ -102,13 +102,17 @@ TEST_F(ClosingTest, ARepetitionIsDroppedAfterAnyNumberOfOtherSenders) {
   EXPECT_EQ(marks_.forgotten(), 0);
 }
 
-TEST_F(ClosingTest, MarksWithABoundStillForgetByCountAndAskForNoClose) {
-  marks_ = fresh_ = Marks(300);
+TEST_F(ClosingTest, MarksWithABoundForgetOnlySendersThatHaveClosed) {
+  marks_ = fresh_ = Marks(10);
+  Lanes lanes = Order("first");
+  const delivery::Parcel unconfirmed = lanes.Next(now_).at(0).parcel;
+  EXPECT_EQ(Apply(unconfirmed).duplicates, 0);
 
   AddWholeOrders(400);
 
-  EXPECT_EQ(marks_.size(), 300);
-  EXPECT_EQ(marks_.forgotten(), 100);
+  EXPECT_EQ(Apply(unconfirmed).duplicates, 1);
+  EXPECT_EQ(marks_.size(), kMarksCloseFrom + 10);
+  EXPECT_EQ(marks_.forgotten(), 0);
 }
 
 TEST_F(ClosingTest, AReceiverWithFewSendersCostsThemNoClose) {

@@ -51,10 +51,9 @@ struct ScheduleTick;
 class Marks {
  public:
   Marks() = default;
-  // Remembers at most `producers_max` producers, and at least one. Beyond that, the producer that
-  // has been silent for longest is forgotten. If it had not received its last confirmation, the
-  // messages of that one batch are applied again.
-  explicit Marks(size_t producers_max) : producers_max_(producers_max), only_counts_(true) {}
+  // Keeps at most `producers_max` marks of senders that can no longer repeat a message, in place of
+  // kMarksDefault. The marks of all other senders stay.
+  explicit Marks(size_t producers_max) : producers_max_(producers_max) {}
 
   // Calls `handle(T)` for each message of the batch that is new, in order. `handle` returns void or
   // a Status, and may suspend. An error refuses the message and ends the batch, so `handle` must
@@ -118,7 +117,6 @@ class Marks {
   void Trim(size_t kept);
 
   size_t producers_max_ = kMarksDefault;
-  bool only_counts_ = false;
   internal::MarkTable table_;
 };
 
