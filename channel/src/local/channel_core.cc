@@ -61,6 +61,15 @@ void ChannelCore::Shut(const CloseReason& reason) {
   loss_log_.Add(lost, "their receiver has ended, and no other one in this process has taken them");
 }
 
+size_t ChannelCore::DropReference(ReceiveEnd& end, Aftermath& after) {
+  if (--end.handles > 0) return 0;
+  roster_.Remove(end, after);
+  // After a Close(), that handle may still read the buffer.
+  const size_t lost = end.reason.has_value() ? 0 : Reclaim(end, after);
+  queue_.Review(after);
+  return lost;
+}
+
 void ChannelCore::Reclaim(ReceiveEnd& end) {
   size_t lost = 0;
   {
@@ -169,7 +178,7 @@ void ChannelCore::ForgetWake(const ReceiveHandle& handle, const NetworkWake& wak
 void ChannelCore::PutBack(const ReceiveHandle& handle, void* value, const Origin& origin) {
   ReceiveEnd& end = *handle.end();
   Locked locked(*this);
-  const uint64_t ticket = std::exchange(handle.state().ticket, 0);
+  const uint64_t ticket = ForgetUnsettled(end, handle.state());
   // The close of a buffer has made the network deliver such a value again.
   if (ticket != 0 && (end.handles == 0 || roster_.shut())) return;
   end.inbox.PutBack(value, {.origin = origin, .ticket = ticket}, locked);

@@ -51,6 +51,8 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   bool Unused();
   ChannelStats Stats();
 
+  // Counts one handle less, and removes the end after the last. Returns the number of lost values, for LogUnread().
+  size_t DropReference(ReceiveEnd& end, Aftermath& after);
   // Passes the unread values of an end that no handle can read any more to the other receivers, or
   // to the next one that opens. Logs those that are lost instead.
   void Reclaim(ReceiveEnd& end);
@@ -65,7 +67,7 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
 
   // Completes a receive if that needs no wait.
   bool TryTake(ReceiveEnd& end, ReceivePlace& place, Aftermath& after) {
-    if (place.handle->ticket != 0) end.inbox.Confirm(*place.handle, absl::OkStatus(), after);
+    if (place.handle->id != 0) SettleBeforeReceive(end, *place.handle, after);
     if (place.handle->closed && end.handles > 0) return false;
     if (end.inbox.size() == 0) return TryMeet(end, place, after);
     const bool was_full = end.inbox.room() == 0;

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "local/inbox.h"
+#include "local/unsettled.h"
 #include "local/value_ring.h"
 #include "local/waiting.h"
 #include "quern/channel/close_reason.h"
@@ -25,7 +26,7 @@ namespace quern::channel {
 class ChannelCore;
 
 // A receive buffer, which the copies of a Receiver share.
-struct ReceiveEnd {
+struct ReceiveEnd : std::enable_shared_from_this<ReceiveEnd> {
   ReceiveEnd(std::shared_ptr<ChannelCore> of, const ValueType& type, const ReceiveOptions& given,
              uint64_t random_id)
       : core(std::move(of)), id(random_id), inbox(type, given, random_id != 0), options(given) {}
@@ -33,6 +34,7 @@ struct ReceiveEnd {
   const std::shared_ptr<ChannelCore> core;
   const uint64_t id;  // 0 on a channel without a name
   Inbox inbox;
+  Unsettled unsettled{};
   const ReceiveOptions options;
   size_t handles = 1;                   // that are open
   std::optional<CloseReason> reason{};  // of Close() on one of them

@@ -10,7 +10,6 @@ bool Inbox::HandOver(void* value, const ValueTag& tag, Aftermath& after) {
   while (ReceivePlace* place = waiting_.PopFront()) {
     if (!place->Claim()) continue;
     type_.move(place->slot, value);
-    Confirm(*place->handle, absl::OkStatus(), after);  // if several callers share the handle
     Fill(*place, tag);
     after.Wake(*place);
     return true;
@@ -42,9 +41,7 @@ void Inbox::NoteEmpty(Aftermath& after) {
   after.Wake(wake_);
 }
 
-void Inbox::Confirm(HandleState& handle, const Status& status, Aftermath& after) {
-  const uint64_t ticket = std::exchange(handle.ticket, 0);
-  if (ticket == 0) return;
+void Inbox::Report(uint64_t ticket, const Status& status, Aftermath& after) {
   if (handled_.empty()) after.Wake(wake_);
   handled_.push_back({ticket, status});
 }

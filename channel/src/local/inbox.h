@@ -24,6 +24,7 @@ struct ReceivePlace : Place {
   HandleState* handle;
   void* slot;
   Origin origin{};
+  uint64_t ticket = 0;  // the receive passes it to NoteTaken()
   bool filled = false;
 };
 
@@ -88,8 +89,8 @@ class Inbox {
   // Notes that a receive has found no value.
   void NoteEmpty(Aftermath& after);
 
-  // Reports the value that a handle has received last as handled, if the network waits for that.
-  void Confirm(HandleState& handle, const Status& status, Aftermath& after);
+  // Reports the value with this ticket as handled to the network.
+  void Report(uint64_t ticket, const Status& status, Aftermath& after);
 
   // Ends the waits of one handle, or of all with null. The callers try again.
   void Dismiss(const HandleState* handle, Aftermath& after);
@@ -121,7 +122,7 @@ class Inbox {
   void Fill(ReceivePlace& place, const ValueTag& tag) {
     place.filled = true;
     place.origin = tag.origin;
-    place.handle->ticket = tag.ticket;
+    place.ticket = tag.ticket;
     ++received_;
   }
   void NoteRoomForNetwork(bool has_senders, Aftermath& after);

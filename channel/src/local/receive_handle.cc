@@ -43,25 +43,21 @@ Status UnexplainedFailure(const ReceiveEnd& end, const char* text) {
 size_t GiveUpReference(ReceiveEnd& end, HandleState& handle, const Status* reason) {
   ChannelCore& core = *end.core;
   Locked locked(core);
+  if (reason == nullptr && HasUnsettled(end, handle)) {
+    // With the last handle, the network sends the value elsewhere. Here it would never learn of it.
+    const bool reports = end.handles > 1 || end.options.delivery == DeliveryMode::kDurable;
+    const Status why = UnexplainedFailure(end, "the receiver was destroyed before Ack()");
+    Abandon(end, handle, reports ? &why : nullptr, locked);
+  }
   if (std::exchange(handle.closed, true)) return 0;
   if (reason != nullptr || end.id == 0) {
     KeepReason(end.reason, {CloseCause::kReceivers, reason ? *reason : Status()});
   }
   if (reason != nullptr) {
-    end.inbox.Confirm(handle, *reason, locked);
+    SettleAtClose(end, handle, *reason, locked);
     end.inbox.Dismiss(&handle, locked);
-  } else if (handle.ticket != 0 &&
-             (end.handles > 1 || end.options.delivery == DeliveryMode::kDurable)) {
-    // With the last handle, the network sends the value elsewhere. Here it would never learn of it.
-    end.inbox.Confirm(handle, UnexplainedFailure(end, "the receiver was destroyed before Ack()"),
-                      locked);
   }
-  if (--end.handles > 0) return 0;
-  core.roster().Remove(end, locked);
-  // After a Close(), that handle may still read the buffer.
-  const size_t lost = end.reason.has_value() ? 0 : core.Reclaim(end, locked);
-  core.queue().Review(locked);
-  return lost;
+  return core.DropReference(end, locked);
 }
 
 }  // namespace
@@ -84,6 +80,7 @@ Status ReceiveHandle::Receive(void* slot, Origin* origin, Duration timeout, Time
   if (!place.filled) {
     if (Status status = ReceiveSlowly(*end_, place, timeout, deadline); !status.ok()) return status;
   }
+  if (place.ticket != 0) NoteTaken(*end_, state_, place.ticket);
   if (origin != nullptr) *origin = place.origin;
   return absl::OkStatus();
 }
@@ -91,15 +88,19 @@ Status ReceiveHandle::Receive(void* slot, Origin* origin, Duration timeout, Time
 bool ReceiveHandle::TryReceive(void* slot) const {
   if (end_ == nullptr || !AwaitSaves().ok()) return false;
   ReceivePlace place(&state_, slot);
-  Locked locked(*end_->core);
-  return end_->core->TryTake(*end_, place, locked);
+  {
+    Locked locked(*end_->core);
+    if (!end_->core->TryTake(*end_, place, locked)) return false;
+  }
+  if (place.ticket != 0) NoteTaken(*end_, state_, place.ticket);
+  return true;
 }
 
 void ReceiveHandle::Confirm(const Status& status) const {
   if (end_ == nullptr) return;
   const Status verdict = AfterSaves(status);
   Locked locked(*end_->core);
-  end_->inbox.Confirm(state_, verdict, locked);
+  Settle(*end_, state_, verdict, locked);
 }
 
 void ReceiveHandle::Refuse(const Status& why) const {
@@ -110,13 +111,13 @@ void ReceiveHandle::Refuse(const Status& why) const {
 bool ReceiveHandle::owes_confirmation() const {
   if (end_ == nullptr) return false;
   const Locked locked(*end_->core);
-  return state_.ticket != 0;
+  return HasUnsettled(*end_, state_);
 }
 
 void ReceiveHandle::Disown() const {
   if (end_ == nullptr) return;
   const Locked locked(*end_->core);
-  state_.ticket = 0;
+  ForgetUnsettled(*end_, state_);
 }
 
 void ReceiveHandle::Release(const Status* reason) const {

@@ -58,6 +58,8 @@ class Selection {
   Selection(std::span<const CaseSpec> cases, Selected* selected);
 
   Status Run();
+  // Follows a successful Run().
+  void NoteReceived() const;
 
  private:
   struct Entry {
@@ -127,6 +129,12 @@ Status Selection::Run() {
     }
     return absl::OkStatus();
   }
+}
+
+void Selection::NoteReceived() const {
+  const auto* const place = std::get_if<ReceivePlace>(&entries_[selected_.index].place);
+  if (place == nullptr || place->ticket == 0) return;
+  NoteTaken(*cases_[selected_.index].receiver->end(), *place->handle, place->ticket);
 }
 
 // Fisher and Yates. The stream is that of the first channel, whose lock is held.
@@ -233,7 +241,10 @@ void Selection::Withdraw() {
 
 Status RunSelect(std::span<const CaseSpec> cases, Selected* selected) {
   if (Status saved = AwaitSaves(); !saved.ok()) return saved;
-  return Selection(cases, selected).Run();
+  Selection selection(cases, selected);
+  Status status = selection.Run();
+  if (status.ok()) selection.NoteReceived();
+  return status;
 }
 
 }  // namespace quern::channel

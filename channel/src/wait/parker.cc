@@ -57,6 +57,11 @@ void RunAfterSaves(std::function<void()> effect) {
   RuntimeOfCaller()->after_saves(std::move(effect));
 }
 
+std::unique_ptr<internal::HandlerLocal>* LocalOfHandler() {
+  const RuntimeWaits* const runtime = RuntimeOfCaller();
+  return runtime == nullptr ? nullptr : runtime->handler_local();
+}
+
 Status CancelledWait() {
   return WithReason(absl::CancelledError("the actor was asked to stop"), Reason::kCancelled);
 }

@@ -11,6 +11,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/internal/runtime_waits.h"
@@ -52,6 +53,9 @@ inline Status AfterSaves(const Status& verdict) {
   Status saved = AwaitSaves();
   return saved.ok() ? verdict : saved;
 }
+
+// As RuntimeWaits::handler_local; null on a plain thread.
+std::unique_ptr<internal::HandlerLocal>* LocalOfHandler();
 
 enum class WaitEnd : uint8_t {
   kWoken,

@@ -82,6 +82,8 @@ Status Pipe::AskBreakerAndRun() {
 
 void Pipe::Run() {
   Status status = breaker_ == nullptr ? RunWork() : AskBreakerAndRun();
+  turn_.NoteFailure(status.ok() ? work_->answer() : status);
+  turn_.handler_local = nullptr;
   done_ = true;
   turn_.worker->timers().Cancel(this);
   if (timed_out_)

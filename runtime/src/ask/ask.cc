@@ -318,6 +318,11 @@ bool AskAndWait(Cell* cell, Envelope* envelope, void* slot, const AskOptions& op
   return answered;
 }
 
+void NoteFailedAsk(const Status& status) {
+  const Turn* const turn = CurrentTurn();
+  if (turn != nullptr && turn->disposition == Disposition::kFinish) turn->NoteFailure(status);
+}
+
 // Returns true if the error only says that the system's stop has reached another actor or grain
 // first.
 bool IsCausedByTheStop(const CellServices& services, const Status& status) {
@@ -328,6 +333,7 @@ void ReportFailedTell(const Envelope& envelope, const Status& status) {
   Turn* turn = CurrentTurn();
   if (turn == nullptr || turn->disposition != Disposition::kFinish)
     return;  // the message was stashed, forwarded or declared unhandled
+  turn->NoteFailure(status);
   FailHandlerSpan(*turn, status);
   // The handler was cancelled and reports it: that is no failure.
   const bool stops =

@@ -60,6 +60,7 @@ namespace {
 
 void ReleaseParts(Turn& turn) {
   CallChain::Release(std::exchange(turn.inner_chain, nullptr));
+  turn.handler_local = nullptr;
   if (!turn.headers.empty()) ReleaseHeaders(turn);
 }
 
@@ -192,6 +193,7 @@ MailboxCell::Failed MailboxCell::EndThrown(Turn& turn, Envelope* envelope,
                                            std::unique_ptr<std::exception_ptr> thrown) {
   auto status =
       std::make_unique<const Status>(DescribeException(*thrown, envelope->signature->message_name));
+  turn.NoteFailure(*status);
   FailHandlerSpan(turn, *status);
   EndHandlerSpan(turn);
   Undecide(turn, envelope);
@@ -223,6 +225,7 @@ Status MailboxCell::RunGuarded(Turn& turn, std::string_view hook,
     status = DescribeException(thrown, hook);
     OnThrown(turn, thrown);
   }
+  turn.NoteFailure(status);
   EndMessage(turn);
   return status;
 }

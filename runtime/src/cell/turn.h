@@ -5,10 +5,12 @@
 #define QUERN_RUNTIME_SRC_CELL_TURN_H_
 
 #include <cstdint>
+#include <memory>
 
 #include "messaging/call_chain.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/internal/cell.h"
+#include "quern/runtime/internal/runtime_waits.h"
 #include "scheduler/offload_pool.h"
 #include "scheduler/runnable.h"
 
@@ -44,6 +46,12 @@ struct Turn : ScheduledTurn {
   // The mailbox's previous stub. It is freed after the current message, because Detach() may need
   // it again.
   MailboxNode* spent = nullptr;
+  // While this is set, so is `inner_chain`, so that the end of a message needs no further test.
+  std::unique_ptr<HandlerLocal> handler_local;
+
+  void NoteFailure(const Status& error) const {
+    if (handler_local != nullptr) handler_local->failure.Update(error);
+  }
 };
 
 // Returns the turn that runs on this thread, or null. Every ScheduledTurn is the base of a Turn.

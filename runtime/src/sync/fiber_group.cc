@@ -30,7 +30,11 @@ struct FiberGroup::Shared {
   bool is_abandoned = false;  // fibers that have not begun skip their function
 
   void Run(std::list<internal::Turn>::iterator turn, const std::function<void()>& fn) {
-    if (!is_abandoned) failure.Update(internal::DescribeException(internal::Caught(fn), "a fiber"));
+    const Status thrown =
+        is_abandoned ? Status() : internal::DescribeException(internal::Caught(fn), "a fiber");
+    failure.Update(thrown);
+    turn->NoteFailure(thrown);
+    turn->handler_local = nullptr;
     if (turn->effects.met_unavailable()) owner->effects.NoteUnavailable();
     if (turn->inner_chain != nullptr) internal::CallChain::Release(turn->inner_chain);
     turn->worker->tells().End();

@@ -4,6 +4,7 @@
 #include <new>
 #include <utility>
 
+#include "cell/mailbox_cell.h"
 #include "cell/turn.h"
 #include "grain/keyed_call.h"
 #include "scheduler/call_keys.h"
@@ -41,6 +42,15 @@ void RunAfterSaves(std::function<void()> effect) {
   });
 }
 
+std::unique_ptr<HandlerLocal>* LocalOfHandler() {
+  Turn* const turn = CurrentTurn();
+  if (turn == nullptr) return nullptr;
+  if (turn->inner_chain == nullptr) {
+    turn->inner_chain = CallChain::Local(turn->cell, AskersOf(*turn), /*open=*/false);
+  }
+  return &turn->handler_local;
+}
+
 constexpr RuntimeWaits Table(bool on_fiber) {
   return {.on_fiber = on_fiber,
           // Worker::ReadClock() would be a preemption point, and the caller may hold a lock.
@@ -63,7 +73,8 @@ constexpr RuntimeWaits Table(bool on_fiber) {
               },
           .await_saves = &AwaitOutputGate,
           .awaits_reply = &KeyedCall::HasHeldSave,
-          .after_saves = &RunAfterSaves};
+          .after_saves = &RunAfterSaves,
+          .handler_local = &LocalOfHandler};
 }
 
 constexpr RuntimeWaits kOnFiber = Table(/*on_fiber=*/true);

@@ -75,6 +75,21 @@ class Receiver {
   Iterator begin() const { return Iterator(*this); }
   std::default_sentinel_t end() const { return {}; }
 
+  // Calls `handler(T&&)`, which returns void or a Status, for each value until the channel is closed.
+  // OK acknowledges the value, and an error or an exception refuses it. Waits. Returns the error of
+  // Receive() other than the close, or that of the handler for a value that will not come again.
+  template <typename F>
+  Status ForEach(F&& handler) const {
+    for (;;) {
+      StatusOr<T> value = Receive();
+      if (!value.ok()) return absl::IsOutOfRange(value.status()) ? Status() : value.status();
+      const bool comes_again = handle_.owes_confirmation();
+      Status handled =
+          channel::RefuseIfFailing(handle_, [&] { return handler(*std::move(value)); });
+      if (!handled.ok() && !comes_again) return handled;
+    }
+  }
+
   // Delivers the values to an actor or grain as messages, for as long as the result lives. It needs
   // "quern/channel/feed.h", which has the contract.
   template <typename Api, typename F = Feed>
@@ -83,16 +98,17 @@ class Receiver {
   }
 
   // In the modes beyond at most once, a value that came from another process or from a durable
-  // store is delivered again until it is acknowledged. Ack() does that for the value that this handle
-  // has received last, and so does its next receive and its Close(), but not its destructor. Nack()
-  // reports a failure instead, and so does a Close() with an error: the sender's receipt is then
-  // rejected, and a durable job or topic message comes again. Each thread needs its own handle.
+  // store is delivered again until it is acknowledged. Ack() does that for the value that the caller
+  // has received last from this handle, and so does the caller's next receive and its Close(), but not
+  // the destructor. Nack() reports a failure instead, and so do a Close() with an error and the failure
+  // of the actor's handler that has received the value. The sender's receipt is then rejected, and a
+  // durable job or topic message comes again. Threads that share a handle settle only their own values.
   void Ack() const { handle_.Confirm(absl::OkStatus()); }
   void Nack(const Status& why) const { handle_.Refuse(why); }
 
   // Gives up this reference. After the last one the buffer takes no more values; those in it can
   // still be received, unless they will be delivered again. When no receiver is left, sends are
-  // rejected with `reason`. Idempotent. Never waits.
+  // rejected with `reason`. Another thread that is handling a value still settles it. Idempotent. Never waits.
   //
   // The destructor gives up the reference, too. On a channel without a name that counts as Close().
   // On a named one, senders wait for a new receiver, and so do the unread values that were sent in

@@ -32,7 +32,7 @@
 namespace quern {
 
 // Is ready when Receive() would not wait, so also when the channel is closed. The handler takes its
-// result, a StatusOr<T>.
+// result, a StatusOr<T>. If it returns an error or throws, that counts as Receiver::Nack().
 template <typename T, typename F = channel::DoNothing>
 channel::ReceiveCase<T, F> OnReceive(const Receiver<T>& receiver, F handler = {}) {
   return {receiver.handle(), std::move(handler)};

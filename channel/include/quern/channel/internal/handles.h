@@ -6,10 +6,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <exception>
 #include <memory>
 #include <new>
 #include <optional>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 
 #include "quern/channel/close_reason.h"
@@ -18,6 +20,7 @@
 #include "quern/channel/origin.h"
 #include "quern/channel/receipt.h"
 #include "quern/runtime/clock.h"
+#include "quern/runtime/internal/result_of.h"
 #include "quern/runtime/status.h"
 
 namespace quern::channel {
@@ -28,7 +31,8 @@ struct SendEnd;
 // The lock of the channel guards the state of a handle.
 struct HandleState {
   bool closed = false;
-  uint64_t ticket = 0;  // of the value that was received last, until it is confirmed
+  bool has_moved = false;  // since its last receive, so its new owner settles the value
+  uint64_t id = 0;  // within its buffer, once it has received a value that needs an acknowledgement
 };
 
 // One reference to a sending end.
@@ -75,7 +79,9 @@ class ReceiveHandle {
   explicit ReceiveHandle(std::shared_ptr<ReceiveEnd> end) : end_(std::move(end)) {}
   ReceiveHandle(const ReceiveHandle& other);
   ReceiveHandle(ReceiveHandle&& other) noexcept
-      : end_(std::move(other.end_)), state_(other.state_) {}
+      : end_(std::move(other.end_)), state_(other.state_) {
+    state_.has_moved = true;
+  }
   ReceiveHandle& operator=(ReceiveHandle other) noexcept {
     std::swap(end_, other.end_);
     std::swap(state_, other.state_);
@@ -110,6 +116,28 @@ class ReceiveHandle {
   std::shared_ptr<ReceiveEnd> end_;  // shared with copies and with the network
   mutable HandleState state_;
 };
+
+// Calls `handle_value()`, and refuses the value that `handle` has received if that returns an error or
+// throws. Returns the error.
+template <typename F>
+Status RefuseIfFailing(const ReceiveHandle& handle, F&& handle_value) {
+  Status status;
+  std::exception_ptr thrown;
+  try {
+    if constexpr (std::is_same_v<std::decay_t<std::invoke_result_t<F&>>, Status> ||
+                  requires { status = handle_value().status(); }) {
+      status = internal::StatusOf(handle_value());
+    } else {
+      handle_value();
+    }
+  } catch (...) {
+    thrown = std::current_exception();
+    status = absl::UnknownError("the function that handles the value has thrown");
+  }
+  if (!status.ok()) handle.Refuse(status);  // it may suspend, which no catch block may
+  if (thrown != nullptr) std::rethrow_exception(thrown);
+  return status;
+}
 
 // Creates a channel without a name.
 std::pair<SendHandle, ReceiveHandle> MakeUnnamed(const ValueType& type, size_t buffer);

@@ -78,8 +78,9 @@ class ReceiveCase : public Case<ReceiveCase<T, F>> {
     return {.kind = CaseSpec::Kind::kReceive, .receiver = handle_, .object = slot_.get()};
   }
   void Run(Selected& selected) {
-    handler_(selected.status.ok() ? slot_.template Take<StatusOr<T>>(absl::in_place)
-                                  : StatusOr<T>(std::move(selected.status)));
+    if (!selected.status.ok()) return void(handler_(StatusOr<T>(std::move(selected.status))));
+    const auto run = [&] { return handler_(slot_.template Take<StatusOr<T>>(absl::in_place)); };
+    RefuseIfFailing(*handle_, run).IgnoreError();
   }
 
  private:

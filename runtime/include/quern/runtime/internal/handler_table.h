@@ -19,6 +19,7 @@
 
 #include "quern/runtime/deferred.h"
 #include "quern/runtime/internal/envelope.h"
+#include "quern/runtime/internal/result_of.h"
 #include "quern/runtime/internal/signature.h"
 #include "quern/runtime/protocol.h"
 #include "quern/runtime/status.h"
@@ -337,10 +338,17 @@ decltype(auto) CallHandler(Target& target, Envelope* e, Context& context) {
 // Counts and logs an error that a handler returned for a tell, which has no asker to receive it.
 void ReportFailedTell(const Envelope& envelope, const Status& status);
 
+// Notes an error that a handler returned for an ask, whether or not the asker still waits.
+void NoteFailedAsk(const Status& status);
+
 // Answers an ask with what the handler returned. For a tell, reports an error.
 template <typename R, typename Return>
 void AnswerWith(Envelope* e, Return reply) {
   if (e->is_ask()) {
+    if constexpr (!std::is_same_v<Return, R>) {
+      if (!reply.ok()) [[unlikely]]
+        NoteFailedAsk(StatusOf(reply));
+    }
     if (!ClaimReply(e)) return;
     [[maybe_unused]] const auto* const slot =
         std::construct_at(static_cast<ReplySlot<R>*>(e->ask().slot), std::move(reply));
@@ -349,11 +357,7 @@ void AnswerWith(Envelope* e, Return reply) {
     }
     FinishReply(e);
   } else if constexpr (!std::is_same_v<Return, R>) {
-    if constexpr (std::is_void_v<R>) {
-      if (!reply.ok()) ReportFailedTell(*e, reply);
-    } else {
-      if (!reply.ok()) ReportFailedTell(*e, reply.status());
-    }
+    if (!reply.ok()) ReportFailedTell(*e, StatusOf(reply));
   }
 }
 

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
@@ -18,6 +19,13 @@ namespace quern::internal {
 // Room for one waiter on the stack of its fiber.
 struct WaiterMemory {
   alignas(void*) std::byte bytes[128];
+};
+
+// An object that lives until its handler has ended.
+struct HandlerLocal {
+  virtual ~HandlerLocal() = default;
+
+  Status failure;  // the error or the exception of the handler, for the destructor
 };
 
 struct RuntimeWaits {
@@ -38,6 +46,8 @@ struct RuntimeWaits {
   // reply. `after_saves` then runs an effect when those saves are confirmed, and drops it if they fail.
   bool (*awaits_reply)();
   void (*after_saves)(std::function<void()> effect);
+  // Returns the place of the calling handler's HandlerLocal, or null outside of a handler.
+  std::unique_ptr<HandlerLocal>* (*handler_local)();
 };
 
 // Returns the table on a worker and on the thread that drives a StepSystem, and null elsewhere.
