@@ -103,7 +103,8 @@ TEST_F(NodeGossipTest, NodesShareMetadataGroupsBroadcastsRequestsAndStreams) {
   auto stream = a->gossip()->OpenStream(b->gossip()->self().id, "files").value();
   EXPECT_EQ(stream.Send(7), Status());
   EXPECT_EQ(listener.Accept().value().Receive<int>().value(), 7);
-  EXPECT_EQ(b->gossip()->address(), a->Members()[1].address) << "there is no second port";
+  EXPECT_EQ(b->gossip()->address(), "tcp://" + a->Members()[1].address)
+      << "there is no second port";
   EXPECT_THAT(a->gossip()->Stats().value().problems, IsEmpty());
 }
 
@@ -169,6 +170,7 @@ TEST_F(NodeGossipTest, AnEvictedNodeFailsInGossipAndReturnsAsANewMember) {
 }
 
 TEST_F(NodeGossipTest, NodesWithAndWithoutUdpGossipWithEachOther) {
+  options_.insecure = true;  // for UDP without a key
   options_.gossip.timing = gossip::Timing::Local();
   options_.gossip.timing.reliable_probes = false;  // they would hide lost datagrams
   const auto a = Start("a");
@@ -188,6 +190,7 @@ TEST_F(NodeGossipTest, NodesWithAndWithoutUdpGossipWithEachOther) {
 }
 
 TEST_F(NodeGossipTest, ANodeStartsAlthoughItsPortIsTakenForUdp) {
+  options_.insecure = true;  // for UDP without a key
   const auto a = Start("a");
   const int taken = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   sockaddr_in address{};

@@ -58,7 +58,7 @@ FENCES = (
 )
 
 # A program that links only quern::runtime needs neither OpenSSL nor protobuf, so the runtime uses only the target quern::support.
-RUNTIME_FENCE = r"^openssl/|^google/protobuf/|\.pb\.h$|^quern/support/(?!(?:alarm|backoff|cause|fd|futex|lifetime|little_endian|scoped_executor|steady_cond_var|url|whole_number)\.h$)"
+RUNTIME_FENCE = r"^openssl/|^google/protobuf/|\.pb\.h$|^quern/support/(?!(?:alarm|backoff|cause|fd|futex|lifetime|little_endian|private_files|scoped_executor|steady_cond_var|url|whole_number)\.h$)"
 
 # Types that no public header shows.
 PUBLIC_FENCE = r"^boost/|^zstd|^nats/|^nats\.h$|^sqlite3\.h$|^openssl/|^google/protobuf/|\.pb\.h$"
@@ -253,6 +253,8 @@ EXCEPTIONS = (
     Exception_("socket", "cluster/providers/nats/src/nearest_servers.cc", "the client does not time a greeting"),
     Exception_("socket", "cluster/providers/nats/src/server_probe.cc", "the supervisor's thread must not block in the client"),
     Exception_("environment", "cluster/providers/nats/src/nats_server.cc", "where nats-server is"),
+    Exception_("random", "cluster/providers/nats/src/nats_server.cc", "a token must not be predictable"),
+    Exception_("environment", "samples/channels/durable_jobs.cc", "all users could read a token on the command line"),
     Exception_("layers", "remoting/fuzz/chunk_fuzz.cc", "a fuzz target is a test, and runs on the simulated network"),
     Exception_("layers", "channel/fuzz/wire_fuzz.cc", "a fuzz target is a test, and runs in virtual time"),
     Exception_("thread_local", "gossip/src/messaging/handler_queue.cc", "its own threads, which run no fibers"),
@@ -275,6 +277,7 @@ EXCEPTIONS = (
     Exception_("layers", "gossip/fuzz/membership_fuzz.cc", "a fuzz target is a test, and runs in virtual time"),
     Exception_("environment", "node/src/control_plane/nats.cc", "the user's folder"),
     Exception_("environment", "node/src/process/systemd_notifier.cc", "systemd's protocol names its socket there"),
+    Exception_("environment", "node/src/control_plane/source_options.cc", "the same, which marks a service"),
     Exception_("socket", "node/src/process/systemd_notifier.cc", "one datagram per report, to systemd"),
     Exception_("guard", "node/include/quern/cluster_node.h", "quern/cluster/node.h has the guard of this name"),
     Exception_("guard", "node/include/quern/cluster_client.h", "quern/cluster/client.h has the guard of this name"),
@@ -289,6 +292,7 @@ EXCEPTIONS = (
     Exception_("socket", "remoting/src/asio/socket.cc", "close-on-exec and exclusive bind need the call itself"),
     Exception_("socket", "remoting/src/asio/asio_datagrams.cc", "close-on-exec needs the call itself"),
     Exception_("socket", "remoting/src/asio/address_loss.cc", "it asks the kernel for a route, and sends nothing"),
+    Exception_("socket", "remoting/src/asio/peer_users.cc", "it asks the kernel for the user of a connection"),
     Exception_("thread", "gossip/src/discovery/dns_resolver.cc", "c-ares needs a loop that waits for its sockets"),
     Exception_("spread class", "node/src/state_store/without_postgres.cc", "it is built instead of postgres.cc"),
     Exception_("spread class", "gossip/src/seal/without_openssl.cc", "it is built instead of crypto.cc"),

@@ -55,7 +55,9 @@ gossip::GossipOptions OptionsOf(const NodeOptions& node, const remoting::Network
   options.cluster = node.cluster_id;
   if (node.node_id.size() <= gossip::limits::kNameBytesMax) options.name = node.node_id;
   options.tags = TagsOf(node);
-  options.transport.streams_only = node.gossip.streams_only || ChangesPort(network);
+  // Without a key, a datagram does not prove which user has sent it.
+  options.transport.streams_only =
+      node.gossip.streams_only || ChangesPort(network) || !node.security.beyond_loopback();
   options.transport.security = node.security;
   options.transport.wire = node.wire;
   options.inbox = node.gossip.inbox;

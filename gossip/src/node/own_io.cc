@@ -18,10 +18,12 @@ StatusOr<GossipParts> OwnIo::Open(const GossipOptions& options, Logger& logger) 
     if (transport_ == nullptr)
       return absl::InvalidArgumentError("make_transport has returned null");
   }
+  // Without a key, a datagram does not prove which user has sent it.
+  const bool has_udp = transport_ == nullptr && transport.beyond_loopback();
   auto carrier = NetworkCarrier::Start(transport, options.cluster, id.bytes,
                                        transport_ ? *transport_ : io_->transport(),
                                        {*io_, SystemClock(), SystemRandom(), logger, *resolver_,
-                                        transport_ ? nullptr : io_->datagrams()});
+                                        has_udp ? io_->datagrams() : nullptr});
   if (!carrier.ok()) return carrier.status();
   carrier_ = *std::move(carrier);
 

@@ -11,6 +11,7 @@
 #include "asio/dial.h"
 #include "asio/own_addresses.h"
 #include "asio/threaded_stream.h"
+#include "quern/remoting/internal/peer_users.h"
 #include "quern/remoting/internal/socket_file.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/cause.h"
@@ -151,9 +152,14 @@ StatusOr<std::unique_ptr<Listener>> AsioTransport::Listen(const std::string& add
     fds = ListenOn((*places)[i], options_.sockets);
   }
   if (!fds.ok()) return failed(fds.status());
-  return std::make_unique<AsioListener>(
-      executor_, *std::move(fds), std::move(file),
-      [this, on_accept = std::move(on_accept)](Fd fd) { Accept(std::move(fd), on_accept); });
+  // Closures are copyable, so the pointer is shared.
+  const auto users = options_.beyond_loopback ? nullptr : std::make_shared<PeerUsers>();
+  auto on_socket = [this, users, on_accept = std::move(on_accept)](Fd fd) {
+    if (users == nullptr || IsOwnUserOrRoot(users->OfClient(fd.get())))
+      Accept(std::move(fd), on_accept);
+  };
+  return std::make_unique<AsioListener>(executor_, *std::move(fds), std::move(file),
+                                        std::move(on_socket));
 }
 
 void AsioTransport::Connect(const std::string& address, Duration timeout, StreamEvents* events,

@@ -1,11 +1,13 @@
 #include "asio/dial.h"
 
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
+#include "quern/remoting/internal/peer_users.h"
 #include "quern/runtime/internal/cause.h"
 
 namespace quern::remoting {
@@ -13,6 +15,20 @@ namespace {
 
 using boost::asio::posix::descriptor_base;
 using boost::system::error_code;
+
+// Any user can take a port that a node has left, and would then get its messages.
+Status CheckSameUser(int fd) {
+  const std::optional<uid_t> user = PeerUsers().OfServer(fd);
+  if (user == ::geteuid()) return absl::OkStatus();
+  if (!user.has_value()) {
+    return absl::DeadlineExceededError(
+        "it has closed the connection, or the kernel does not show its user");
+  }
+  return absl::PermissionDeniedError(
+      "it belongs to user " + std::to_string(*user) +
+      ", and processes of different users need the cluster's key: make one with \"quern keys "
+      "FILE\", and set key_file (QUERN_KEY_FILE) for both");
+}
 
 }  // namespace
 
@@ -98,8 +114,11 @@ void Dial::OnWritable() {
   socklen_t bytes = sizeof error;
   ::getsockopt(descriptor_.native_handle(), SOL_SOCKET, SO_ERROR, &error, &bytes);
   if (error == 0 && IsConnectedToItself(descriptor_.native_handle())) error = ECONNREFUSED;
-  if (error != 0) {
-    failures_.push_back(ConnectError(error));
+  const Status connected = error != 0                 ? ConnectError(error)
+                           : options_.beyond_loopback ? absl::OkStatus()
+                                                      : CheckSameUser(descriptor_.native_handle());
+  if (!connected.ok()) {
+    failures_.push_back(connected);
     return TryNext();
   }
   ++step_;

@@ -1,5 +1,5 @@
 list(APPEND hdrs include/quern/remoting/datagram_transport.h include/quern/remoting/internal/host_lookup.h
-     include/quern/remoting/internal/address_loss.h)
+     include/quern/remoting/internal/address_loss.h include/quern/remoting/internal/peer_users.h)
 list(APPEND srcs
     src/asio/address_loss.cc
     src/asio/asio_datagrams.cc
@@ -12,6 +12,7 @@ list(APPEND srcs
     src/asio/host_lookup.cc
     src/asio/name_lookups.cc
     src/asio/own_addresses.cc
+    src/asio/peer_users.cc
     src/asio/socket.cc
     src/asio/socket_calls.cc
     src/asio/socket_file.cc

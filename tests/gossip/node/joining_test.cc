@@ -113,7 +113,7 @@ TEST(GossipJoiningTest, TheProgramsResolverLooksUpAnAdvertisedName) {
 
   ASSERT_THAT(b->Join({a->address()}), IsOkAndHolds(1));
 
-  EXPECT_THAT(a->address(), ::testing::StartsWith("a.test:"));
+  EXPECT_THAT(a->address(), ::testing::StartsWith("tcp://a.test:"));
   EXPECT_THAT(b->Request<int>(a->self().id, 41, {.timeout = 30s}), IsOkAndHolds(42));
 }
 

@@ -36,6 +36,14 @@ class GossipLoopbackTest : public ::testing::Test {
   std::unique_ptr<Gossip> b_;
 };
 
+TEST_F(GossipLoopbackTest, WithoutAKeyMembersUseNoDatagramsWhoseSenderIsUnknown) {
+  Form();
+
+  EXPECT_THAT(a_->address(), ::testing::StartsWith("tcp://"));
+  EXPECT_THAT(Gossip::Start({.transport = {.security = {.insecure = true}}}).value()->address(),
+              ::testing::StartsWith("127.0.0.1:"));
+}
+
 TEST_F(GossipLoopbackTest, StartFailsWithTheCause) {
   Form();
 

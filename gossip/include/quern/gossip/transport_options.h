@@ -45,7 +45,7 @@ struct TransportOptions {
   // "srv+NAME"; they look it up again when its records expire.
   std::string advertise{};
 
-  // Uses no UDP. WebSockets, Unix sockets, and certificates without a key imply it.
+  // Uses no UDP. WebSockets, Unix sockets, and the lack of a key imply it; `insecure` keeps UDP.
   bool streams_only = false;
   // The largest UDP payload, 512 to 65000. Larger packets travel on a connection.
   size_t datagram_bytes_max = 1400;

@@ -23,7 +23,7 @@
 //   ws://web-1:7000/quern, wss://..       a WebSocket (docs/use/transports.md)
 //
 // Without Options::beyond_loopback, all but loopback addresses and Unix sockets are refused with
-// FAILED_PRECONDITION. Every socket is CLOEXEC. Unless Options::sockets says otherwise, it has
+// FAILED_PRECONDITION, and connections stay among the processes of one user. Every socket is CLOEXEC. Unless Options::sockets says otherwise, it has
 // TCP_NODELAY, and a listener has its port or path exclusively.
 //
 // Post, PostAfter, Cancel and Run are thread-safe. transport() may only be used on the I/O thread.
@@ -56,7 +56,7 @@ class AsioIo : public Executor {
     // where polling finds nothing, or other threads need the core, it soon sleeps at once, and in a
     // conversation it polls up to ten times as long, for 4 % of the time. 0 disables polling.
     Duration spin = std::chrono::microseconds(50);
-    // Allows connections to and from other machines. Set it only if they are encrypted and
+    // Allows connections to and from other users and machines. Set it only if they are encrypted and
     // authenticated, or the network is trusted (SecurityOptions::beyond_loopback()).
     bool beyond_loopback = false;
     // With 1, the executor's thread does everything. With more, connections are spread over the

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "asio/websocket/mount_point.h"
+#include "quern/remoting/internal/peer_users.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/support/lifetime.h"
 
@@ -73,6 +74,10 @@ class MountListener final : public Listener {
     if (!options_.beyond_loopback && !peer.IsLocal()) {
       return absl::FailedPreconditionError("cannot take the socket of " + peer.ToString() + ": " +
                                            std::string(kNeedsKey));
+    }
+    if (!options_.beyond_loopback && !IsOwnUserOrRoot(PeerUsers().OfClient(socket.fd.get()))) {
+      return absl::FailedPreconditionError("cannot take the socket of " + peer.ToString() +
+                                           ": processes of other users need the cluster's key");
     }
     auto handed = std::make_shared<HandedSocket>(std::move(socket));  // closures are copyable
     executor_.Post(lifetime_.Guard([this, handed] { upgrades_.Adopt(std::move(*handed)); }));
