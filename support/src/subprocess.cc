@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <termios.h>
 #include <unistd.h>
@@ -107,6 +108,7 @@ class Launch {
         const bool was_ignored = ::signal(number, SIG_DFL) == SIG_IGN;
         if (was_ignored && number == SIGHUP) ::signal(SIGHUP, SIG_IGN);
       }
+      if (options_.has_private_files) ::umask(S_IRWXG | S_IRWXO);
       sigset_t none;
       ::sigemptyset(&none);
       ::sigprocmask(SIG_SETMASK, &none, nullptr);

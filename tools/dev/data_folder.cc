@@ -2,14 +2,16 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 
 #include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <utility>
 
 #include <absl/strings/str_join.h>
+
+#include "quern/support/private_files.h"
 
 namespace quern::tools::dev {
 namespace {
@@ -30,12 +32,18 @@ Status RefuseData(const Plan& plan, const std::string& why) {
   return absl::FailedPreconditionError("--data: " + Quoted(plan.data) + " " + why);
 }
 
+// The folder has only files of this command.
+StatusOr<support::Fd> Closed(const Plan& plan, support::Fd lock) {
+  const Status closed = support::MakePrivate(plan.data);
+  if (!closed.ok()) return closed;
+  return lock;
+}
+
 }  // namespace
 
 StatusOr<support::Fd> OpenDataFolder(const Plan& plan) {
   const std::string cannot = "--data: cannot use the folder " + Quoted(plan.data);
-  std::error_code error;
-  if (std::filesystem::create_directories(plan.data, error)) ::chmod(plan.data.c_str(), 0700);
+  std::error_code error = support::CreatePrivateFolder(plan.data);
   if (error) return absl::ErrnoToStatus(error.value(), cannot);
   support::Fd lock(::open(plan.data.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!lock.valid()) return absl::ErrnoToStatus(errno, cannot);
@@ -46,7 +54,7 @@ StatusOr<support::Fd> OpenDataFolder(const Plan& plan) {
 
   const std::string file = plan.data + kOptionsFile;
   if (std::string made_with; std::getline(std::ifstream(file), made_with)) {
-    if (made_with == OptionsOfData(plan)) return lock;
+    if (made_with == OptionsOfData(plan)) return Closed(plan, std::move(lock));
     return RefuseData(plan, "was made with the options " + Quoted(made_with) +
                                 ": give exactly these, or name another folder");
   }
@@ -58,7 +66,7 @@ StatusOr<support::Fd> OpenDataFolder(const Plan& plan) {
   if (!(std::ofstream(file) << OptionsOfData(plan) << "\n" << std::flush)) {
     return absl::ErrnoToStatus(errno, cannot);
   }
-  return lock;
+  return Closed(plan, std::move(lock));
 }
 
 }  // namespace quern::tools::dev

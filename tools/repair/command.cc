@@ -8,6 +8,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "quern/cluster/keys.h"
+#include "quern/support/private_files.h"
 #include "recovery/closed_record.h"
 #include "tools/backup/cluster_arguments.h"
 #include "tools/backup/plane_store.h"
@@ -56,8 +57,7 @@ Status ExaminePlane(const ExaminedPlane& in, std::vector<Damage>& found) {
 
 // The name of a record may be too long for a file, and the same record may be damaged again.
 StatusOr<std::string> SetAside(const Damage& damage, const std::string& folder) {
-  std::error_code error;
-  std::filesystem::create_directories(folder, error);
+  const std::error_code error = support::CreatePrivateFolder(folder);
   if (error) return absl::FailedPreconditionError(folder + ": " + error.message());
   const uint64_t hash = StableHash(GrainId(damage.name, damage.bytes), 0);
   std::string path = absl::StrCat(folder, "/", absl::Hex(hash, absl::kZeroPad16), ".record");

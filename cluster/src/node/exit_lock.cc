@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #include "quern/cluster/process_id.h"
+#include "quern/support/private_files.h"
 
 namespace quern::cluster {
 namespace {
@@ -39,11 +40,10 @@ Status ExitLock::Lock(const remoting::ProcessId& self) {
     return absl::FailedPreconditionError("lock " + path + ": " + why);
   };
   if (boot_.empty()) return failure("/proc does not show the boot id");
-  std::error_code error;
-  std::filesystem::create_directories(folder_, error);
-  if (error) return failure(error.message());
-  file_ = support::AboveStandardStreams(
-      support::Fd(::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0644)));
+  if (const std::error_code error = support::CreatePrivateFolder(folder_))
+    return failure(error.message());
+  file_ = support::AboveStandardStreams(support::Fd(
+      ::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, support::kPrivateFileMode)));
   if (file_.valid() && ::flock(file_.get(), LOCK_EX | LOCK_NB) == 0) {
     const std::string stamp = StampOf(file_);
     if (::write(file_.get(), stamp.data(), stamp.size()) >= 0) return absl::OkStatus();

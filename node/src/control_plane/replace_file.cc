@@ -8,12 +8,12 @@
 #include <utility>
 
 #include "quern/support/fd.h"
+#include "quern/support/private_files.h"
 
 namespace quern::internal {
 
 std::error_code ReplaceFile(const std::filesystem::path& path, const std::string& text) {
-  std::error_code error;
-  std::filesystem::create_directories(path.parent_path(), error);
+  std::error_code error = support::CreatePrivateFolder(path.parent_path());
   if (error) return error;
   std::string fresh = path.string() + ".XXXXXX";
   const support::Fd file(::mkostemp(fresh.data(), O_CLOEXEC));

@@ -181,7 +181,7 @@ std::string LocalPostgres::url(const std::string& hosts) const {
 // The user's PG* variables must not lead the programs to another server.
 std::unique_ptr<support::Subprocess> LocalPostgres::Launch(std::vector<std::string> command) const {
   const support::Fd output(
-      open(log().c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0644));
+      open(log().c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600));
   if (!output.valid()) return nullptr;
   std::vector<std::string> environment = {"PGPASSWORD=" + password_, "LC_ALL=C"};
   for (const std::string name : {"PATH", "LD_LIBRARY_PATH"}) {

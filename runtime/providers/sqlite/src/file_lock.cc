@@ -82,8 +82,9 @@ StatusOr<FileLock> FileLock::Take(const std::string& path, Logger& logger) {
   return lock;
 }
 
+// This creates a missing file, because SQLite would let all users read it. The -wal and -shm files get
+// the mode of the database (findCreateFileMode in SQLite's src/os_unix.c).
 Status FileLock::TakeDatabase(const std::string& path) {
-  if (database_ != nullptr || access(path.c_str(), F_OK) != 0) return absl::OkStatus();
   database_ = std::make_unique<OwnFile>(path);
   struct flock lock{};
   lock.l_type = F_WRLCK;

@@ -26,8 +26,8 @@ class FileLock {
   //   PERMISSION_DENIED   the lock file cannot be created
   static StatusOr<FileLock> Take(const std::string& path, Logger& logger);
 
-  // Also locks the database itself, if it exists. That excludes a process which has another lock
-  // file, because of a hard link or because the first was deleted. Idempotent.
+  // Also locks the database itself, created if missing. That excludes a process which has another lock
+  // file, because of a hard link or because the first was deleted. Call it once.
   //   ALREADY_EXISTS  the database is locked
   Status TakeDatabase(const std::string& path);
 

@@ -8,13 +8,15 @@
 #include <cerrno>
 #include <utility>
 
+#include "quern/support/private_files.h"
+
 namespace quern::internal {
 
 // Opens the file under the lock, so that no child is forked before the file is registered.
 OwnFile::OwnFile(const std::string& path) {
   All& all = Registered();
   absl::MutexLock lock(&all.mutex);
-  fd_ = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+  fd_ = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, support::kPrivateFileMode);
   if (fd_ < 0) {
     fd_ = -errno;
   } else {

@@ -13,6 +13,7 @@
 #include "no_size_signal.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/internal/store_audit.h"
+#include "quern/support/private_files.h"
 #include "query_readers.h"
 #include "sqlite_writer.h"
 #include "state_table.h"
@@ -258,16 +259,19 @@ StatusOr<std::unique_ptr<SqliteStateStore>> SqliteStateStore::Open(
   namespace fs = std::filesystem;
   std::error_code error;
   const fs::path named = fs::absolute(options.path, error);
-  fs::create_directories(named.parent_path(), error);
+  if (!error) error = support::CreatePrivateFolder(named.parent_path());
   if (error) return CannotWrite(options.path, error.value());
   const std::string path = Resolved(named);
   if (Status checked = CheckNotMountedAlone(path); !checked.ok()) return checked;
   StatusOr<FileLock> lock = FileLock::Take(path, *options.logger);
   if (!lock.ok()) return lock.status();
   if (Status taken = lock->TakeDatabase(path); !taken.ok()) return taken;
+  for (const char* const suffix : {"", "-wal", "-shm", "-journal", ".lock"}) {
+    if (!fs::is_regular_file(path + suffix, error)) continue;
+    if (Status closed = support::MakePrivate(path + suffix); !closed.ok()) return closed;
+  }
   StatusOr<std::unique_ptr<StateTable>> table = StateTable::Open(path, *options.logger);
   if (!table.ok()) return table.status();
-  if (Status taken = lock->TakeDatabase(path); !taken.ok()) return taken;  // it may be new
   auto writer = std::make_unique<Writer>(*std::move(table), *std::move(lock), *options.clock);
   if (Status started = writer->Start(); !started.ok()) return started;
   return std::unique_ptr<SqliteStateStore>(new SqliteStateStore(std::move(writer)));

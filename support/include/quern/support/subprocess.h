@@ -55,7 +55,8 @@ class Subprocess : public WatchedProcess {
     std::vector<Descriptor> descriptors = {};                  // may replace the standard streams
     Group group = Group::kOwn;
     Capture capture = Capture::kNone;
-    size_t line_bytes_max = 4096;  // a longer line is split
+    size_t line_bytes_max = 4096;    // a longer line is split
+    bool has_private_files = false;  // other users cannot read the files that it creates
   };
 
   // Returns when the program runs. Returns null and sets errno if a step fails, exec included.
