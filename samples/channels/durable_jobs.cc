@@ -41,9 +41,9 @@ int Work(std::string name, std::string url) {
   return 0;
 }
 
-pid_t StartWorker(std::string name, std::string url) {
+pid_t StartWorker(std::string name) {
   std::string self = std::filesystem::read_symlink("/proc/self/exe");
-  char* arguments[] = {self.data(), name.data(), url.data(), nullptr};
+  char* arguments[] = {self.data(), name.data(), nullptr};
   pid_t worker = 0;
   if (posix_spawn(&worker, self.c_str(), nullptr, nullptr, arguments, environ) != 0) std::abort();
   return worker;
@@ -55,6 +55,7 @@ void Kill(pid_t worker) {
 }
 
 int Direct(const std::string& url) {
+  setenv("JOBS_URL", url.c_str(), 1);  // it has the token, and all users can read a command line
   const auto store = quern::JetStreamStore({.url = url}).value();
   quern::Channels channels;
   channels.SetDurableStore(store);
@@ -64,11 +65,11 @@ int Direct(const std::string& url) {
     std::cout << file << " is " << jobs.Send(Job{file}).outcome() << "\n";
   }
 
-  const pid_t first = StartWorker("worker 1", url);
+  const pid_t first = StartWorker("worker 1");
   std::cout << news.Receive(30s).value() << "\n";
   Kill(first);
   std::cout << "worker 1 was killed\n";
-  const pid_t second = StartWorker("worker 2", url);
+  const pid_t second = StartWorker("worker 2");
   std::cout << news.Receive(30s).value() << "\n";
 
   const quern::DurableQueue<Job> queue(store, "jobs");
@@ -82,10 +83,11 @@ int Direct(const std::string& url) {
 }
 
 int main(int count, char** arguments) {
-  if (count == 3) return Work(arguments[1], arguments[2]);
+  if (count == 2) return Work(arguments[1], std::getenv("JOBS_URL"));
   std::string folder = std::filesystem::temp_directory_path() / "durable-jobs-XXXXXX";
   if (mkdtemp(folder.data()) == nullptr) return 1;
-  const auto server = quern::cluster::NatsServer::Start({.data_folder = folder});
+  const auto server = quern::cluster::NatsServer::Start(
+      {.data_folder = folder, .token = quern::cluster::NatsServer::NewToken().value()});
   int result = 1;
   if (server.ok()) {
     result = Direct((*server)->url());

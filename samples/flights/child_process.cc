@@ -35,7 +35,7 @@ quern::StatusOr<std::unique_ptr<ChildProcess>> ChildProcess::Start(const Options
   }
   Fd ours(ends[0]), theirs(ends[1]);
   const Fd output(
-      ::open(options.output_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644));
+      ::open(options.output_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (output.get() < 0) return SystemError("cannot write " + options.output_path);
 
   std::vector<std::string> words = options.arguments;

@@ -1,5 +1,6 @@
 #include "flights/control_planes.h"
 
+#include <fstream>
 #include <utility>
 
 #include "flights/airports.h"
@@ -14,13 +15,19 @@ constexpr std::string_view kGlobal = "global";
 
 quern::StatusOr<std::unique_ptr<ControlPlanes>> ControlPlanes::Start(const std::string& folder) {
   auto planes = std::make_unique<ControlPlanes>();
+  const quern::StatusOr<std::string> token = quern::cluster::NatsServer::NewToken();
+  if (!token.ok()) return token.status();
+  planes->token_file_ = folder + "/nats.token";
+  if (!(std::ofstream(planes->token_file_) << *token << std::flush))
+    return absl::UnavailableError("cannot write " + planes->token_file_);
   for (const std::string_view view : {kWest, kEast, kGlobal}) {
     const std::string name(view);
     auto server = quern::cluster::NatsServer::Start(
         {.data_folder = folder + "/nats-" + name,
          .name = name,
          .restarts_max = kNatsRestartsMax,
-         .on_event = [p = planes.get(), name](const auto& event) { p->OnEvent(name, event); }});
+         .on_event = [p = planes.get(), name](const auto& event) { p->OnEvent(name, event); },
+         .token = *token});
     if (!server.ok()) return server.status();
     planes->servers_[name] = *std::move(server);
   }
@@ -28,7 +35,7 @@ quern::StatusOr<std::unique_ptr<ControlPlanes>> ControlPlanes::Start(const std::
 }
 
 std::string ControlPlanes::url(std::string_view datacenter) const {
-  return servers_.find(datacenter)->second->url();
+  return "nats://127.0.0.1:" + std::to_string(servers_.find(datacenter)->second->port());
 }
 
 std::string ControlPlanes::global_url() const { return url(kGlobal); }

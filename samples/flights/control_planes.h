@@ -23,12 +23,14 @@ namespace flights {
 
 class ControlPlanes {
  public:
-  // Starts the servers with data folders inside `folder`. Blocks until all three respond. Fails
+  // Starts the servers with data folders inside the private `folder`. Blocks until all three respond. Fails
   // with the codes of NatsServer::Start.
   static quern::StatusOr<std::unique_ptr<ControlPlanes>> Start(const std::string& folder);
 
+  // The URLs lack the token, because all users can read a command line.
   std::string url(std::string_view datacenter) const;
   std::string global_url() const;
+  const std::string& token_file() const { return token_file_; }
 
   // Returns a report of the events since the last call, often empty.
   //   UNAVAILABLE  a server died after its last restart
@@ -37,6 +39,7 @@ class ControlPlanes {
  private:
   void OnEvent(const std::string& name, const quern::cluster::NatsServerEvent& event);
 
+  std::string token_file_;
   absl::Mutex mutex_;
   std::string news_ ABSL_GUARDED_BY(mutex_);
   quern::Status given_up_ ABSL_GUARDED_BY(mutex_);

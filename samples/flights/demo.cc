@@ -154,7 +154,8 @@ quern::Status Demo::StartProcesses() {
                                            .border_west = options_.border_west,
                                            .lease_divisor = options_.pause ? kPauseLeaseDivisor : 1,
                                            .key_file = key_file_,
-                                           .compression = options_.compression});
+                                           .compression = options_.compression,
+                                           .nats_token_file = planes_->token_file()});
     if (!started.ok()) return started;
   }
   if (quern::Status ready = fleet_->WaitUntilReady(kReadyTimeout); !ready.ok()) return ready;
@@ -169,7 +170,8 @@ quern::Status Demo::StartProcesses() {
                   .global_url = planes_->global_url(),
                   .lease = quern::cluster::LeaseTimes().DividedBy(divisor).length,
                   .key_file = key_file_,
-                  .compression = options_.compression});
+                  .compression = options_.compression,
+                  .token_file = planes_->token_file()});
 }
 
 // Writes the key that all processes of this run share.
@@ -190,7 +192,8 @@ quern::Status Demo::Attach() {
   // The nodes have another working directory.
   options_.data_path = std::filesystem::absolute(options_.data_path);
   const LinkOptions& link = attached_->link_options();
-  Say("  attached to     " + link.cluster + "   global control plane " + link.global_url + "\n");
+  Say("  attached to     " + link.cluster + "   global control plane nats://" +
+      quern::cluster::NatsControlPlane::Servers(link.global_url).value_or("") + "\n");
 
   const auto unfit = [](const quern::Status& why) {
     if (absl::IsCancelled(why)) return why;

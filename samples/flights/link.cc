@@ -24,7 +24,9 @@ class ClientLink : public Link {
   quern::Status Connect(const LinkOptions& options, const Airports& airports) {
     const InterruptDelay delay;
     auto global = quern::cluster::NatsControlPlane::Connect(
-        {.url = options.global_url, .cluster = options.cluster});
+        {.url = options.global_url,
+         .cluster = options.cluster,
+         .security = {.credentials_file = options.token_file}});
     if (!global.ok()) return global.status();
     global_ = *std::move(global);
     system_ = std::make_unique<quern::System>("launcher");

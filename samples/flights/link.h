@@ -22,6 +22,7 @@ struct LinkOptions {
   quern::Duration lease = {};  // of the nodes
   std::string key_file{};      // empty: connections are not encrypted
   std::string compression = "auto";
+  std::string token_file{};  // for the control plane, unless its URL has the token
 };
 
 class Link {

@@ -68,7 +68,8 @@ quern::StatusOr<std::unique_ptr<NatsControlPlane>> NodeProcess::ConnectTo(const 
   return NatsControlPlane::Connect({.url = url,
                                     .cluster = std::string(kClusterId),
                                     .lease_ttl = lease_.length,
-                                    .logger = logger_.get()});
+                                    .logger = logger_.get(),
+                                    .security = {.credentials_file = options_.nats_token_file}});
 }
 
 quern::Status NodeProcess::Connect() {

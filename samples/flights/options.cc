@@ -222,6 +222,7 @@ Command ParseNode(std::vector<std::string> arguments) {
   app.add_option("--name", name)->required();
   app.add_option("--nats", options.nats_url)->required();
   app.add_option("--global-nats", options.global_nats_url)->required();
+  app.add_option("--nats-token-file", options.nats_token_file);
   app.add_option("--airports", options.airports_path)->required();
   app.add_option("--border", options.border_west)->required();
   app.add_option("--lease-divisor", options.lease_divisor)
@@ -282,6 +283,8 @@ std::vector<std::string> ToArguments(const NodeProcessOptions& options) {
                                         "--compress=" + options.compression,
                                         "--control-fd=" + std::to_string(options.control_fd)};
   if (!options.key_file.empty()) arguments.push_back("--key-file=" + options.key_file);
+  if (!options.nats_token_file.empty())
+    arguments.push_back("--nats-token-file=" + options.nats_token_file);
   return arguments;
 }
 

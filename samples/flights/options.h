@@ -72,6 +72,7 @@ struct NodeProcessOptions {
   std::string key_file{};  // empty: connections are not encrypted
   int control_fd = -1;
   std::string compression = "auto";
+  std::string nats_token_file{};
 };
 
 // The result if the program ends here: help for standard output (code 0), or an error for standard

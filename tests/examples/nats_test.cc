@@ -22,7 +22,8 @@ Status Connect(const std::string& key, const std::string& bytes) {
 }
 
 Status StartServer() {
-  auto server = NatsServer::Start({.data_folder = "/tmp/demo/us-west"});
+  auto server = NatsServer::Start(
+      {.data_folder = "/tmp/demo/us-west", .token = NatsServer::NewToken().value()});
   if (!server.ok()) return server.status();
   auto plane = NatsControlPlane::Connect({.url = (*server)->url(), .cluster = "us-west"});
   return plane.status();

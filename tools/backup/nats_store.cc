@@ -105,7 +105,8 @@ StatusOr<std::unique_ptr<cluster::NatsMembers>> StartMembers(const StoreAddress&
        .key_file = access.key_file,
        .insecure = access.insecure,
        .listen_host = listen.ok() && listen->IsWildcard() ? listen->host : "",
-       .logger = access.logger});
+       .logger = access.logger,
+       .allow_old_server = true});  // its node decides that when it starts
 }
 
 StatusOr<NatsRoute> FindRoute(const StoreAddress& address, const StoreAccess& access,

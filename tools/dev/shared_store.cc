@@ -46,17 +46,21 @@ StatusOr<std::string> SharedStore::RouteOfClient(const std::string& from, const 
 
 Status SharedStore::StartNats(const std::string& folder) {
   const std::vector<std::string> sites = ServerSites();
+  const StatusOr<std::string> token = cluster::NatsServer::NewToken();
+  if (!token.ok()) return token.status();
   if (sites.size() > 1) {
-    if (Status started = StartReplicas(folder, sites); !started.ok()) return started;
+    if (Status started = StartReplicas(folder, sites, *token); !started.ok()) return started;
     leaders_ = sites[0] + "," + sites[1];
   } else {
-    auto server = cluster::NatsServer::Start(
-        {.data_folder = folder + "/nats-" + name_, .name = name_, .sync_always = plan_.replicated});
+    auto server = cluster::NatsServer::Start({.data_folder = folder + "/nats-" + name_,
+                                              .name = name_,
+                                              .sync_always = plan_.replicated,
+                                              .token = *token});
     if (!server.ok()) return server.status();
     servers_.push_back(*std::move(server));
   }
   for (size_t i = 0; i < sites.size(); ++i) {
-    const std::string begin = i == 0 ? "nats://" : ",nats://";
+    const std::string begin = (i == 0 ? "nats://" : ",nats://") + *token + "@";
     const std::string address = "127.0.0.1:" + std::to_string(servers_[i]->port());
     nats_urls_[""] += begin + address;
     for (const std::string& from : users_) {
@@ -69,8 +73,8 @@ Status SharedStore::StartNats(const std::string& folder) {
 }
 
 // Servers also dial the addresses that the others advertise, which would bypass the relay. So those lead nowhere.
-Status SharedStore::StartReplicas(const std::string& folder,
-                                  const std::vector<std::string>& sites) {
+Status SharedStore::StartReplicas(const std::string& folder, const std::vector<std::string>& sites,
+                                  const std::string& token) {
   for (size_t i = 0; i < 2 * sites.size(); ++i) {
     if (Status reserved = ReserveTwoPorts(ports_); !reserved.ok()) return reserved;
   }
@@ -92,7 +96,8 @@ Status SharedStore::StartReplicas(const std::string& folder,
     auto server = cluster::NatsServer::Start({.data_folder = folder + "/nats-" + name_ + "@" + name,
                                               .port = ports_[2 * i].number(),
                                               .name = name,
-                                              .cluster = std::move(group)});
+                                              .cluster = std::move(group),
+                                              .token = token});
     if (!server.ok()) return server.status();
     servers_.push_back(*std::move(server));
   }

@@ -49,7 +49,8 @@ class SharedStore {
 
   static std::string Find(const Urls& urls, const std::string& from);
   std::vector<std::string> ServerSites() const;
-  Status StartReplicas(const std::string& folder, const std::vector<std::string>& sites);
+  Status StartReplicas(const std::string& folder, const std::vector<std::string>& sites,
+                       const std::string& token);
   StatusOr<std::string> RouteOfClient(const std::string& from, const std::string& site,
                                       const std::string& target) const;
 

@@ -8,6 +8,8 @@
 #include <functional>
 #include <utility>
 
+#include "quern/support/private_files.h"
+
 namespace quern::tools::dev {
 namespace {
 
@@ -31,7 +33,9 @@ std::string UnixAddress(int folder, const std::string& path) {
 
 StatusOr<std::unique_ptr<Sites>> Sites::Start(const Plan& plan, const std::string& folder) {
   std::unique_ptr<Sites> sites(new Sites(plan, folder));
-  auto io = remoting::AsioIo::Start({.name = "dev-relay", .spin = Duration::zero()});
+  // PostgreSQL may run as another user. The servers demand passwords, and the nodes' sockets are private.
+  auto io = remoting::AsioIo::Start(
+      {.name = "dev-relay", .spin = Duration::zero(), .beyond_loopback = true});
   if (!io.ok()) return io.status();
   sites->io_ = *std::move(io);
   sites->io_->Run([&] {
@@ -52,8 +56,12 @@ Sites::~Sites() {
 Status Sites::StartServers() {
   const std::string& data = plan_.data.empty() ? folder_ : plan_.data;
   for (const std::string& name : plan_.Sites()) {
-    auto server = cluster::NatsServer::Start(
-        {.data_folder = data + "/nats-" + name, .name = name, .sync_always = plan_.replicated});
+    const StatusOr<std::string> token = cluster::NatsServer::NewToken();
+    if (!token.ok()) return token.status();
+    auto server = cluster::NatsServer::Start({.data_folder = data + "/nats-" + name,
+                                              .name = name,
+                                              .sync_always = plan_.replicated,
+                                              .token = *token});
     if (!server.ok()) return server.status();
     servers_[name] = *std::move(server);
   }
@@ -81,8 +89,7 @@ Status Sites::StartSharedStores(const std::string& data) {
       continue;
     }
     const std::string folder = data + "/region-" + region.name;
-    std::error_code ignored;  // the start reports it
-    std::filesystem::create_directory(folder, ignored);
+    support::CreatePrivateFolder(folder);  // the start reports a failure
     StatusOr<std::unique_ptr<Database>> database = Database::Start(folder);
     if (!database.ok()) return database.status();
     status = add(region.name, region.datacenters)

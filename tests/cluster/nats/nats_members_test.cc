@@ -54,21 +54,40 @@ class NatsMembersTest : public ::testing::Test {
   }
 
   const TempFolder folder_;
-  NatsMembersOptions options_{
-      .cluster = "c", .members = ListOfFreePorts(), .node = "n0", .data = folder_.path() + "/data"};
+  NatsMembersOptions options_{.cluster = "c",
+                              .members = ListOfFreePorts(),
+                              .node = "n0",
+                              .data = folder_.path() + "/data",
+                              .insecure = true};
 };
+
+TEST_F(NatsMembersTest, AServerOnLoopbackNeedsAKeyAgainstOtherUsers) {
+  options_.insecure = false;
+
+  EXPECT_THAT(Refusal(), HasSubstr("every user of this machine could change the records"));
+}
+
+TEST_F(NatsMembersTest, AServerThatCanLoseWritesIsRefused) {
+  options_.program = Write("old", "#!/bin/sh\necho nats-server: v2.14.5\n");
+  std::filesystem::permissions(options_.program, std::filesystem::perms::owner_all);
+
+  EXPECT_THAT(Refusal(), HasSubstr("QUERN_ALLOW_OLD_NATS_SERVER=yes"));
+  EXPECT_EQ(CheckProgram(options_.program, /*allows_old_server=*/true), absl::OkStatus());
+}
 
 TEST_F(NatsMembersTest, AnOldServerIsRefusedBeforeItTouchesTheFolder) {
   options_.program = Write("old", "#!/bin/sh\necho nats-server: v2.9.10\n");
   std::filesystem::permissions(options_.program, std::filesystem::perms::owner_all);
 
-  EXPECT_EQ(Refusal(), "FAILED_PRECONDITION: members: " + options_.program +
-                           " has version 2.9.10, and a cluster of servers needs 2.12 or later: "
-                           "install a current nats-server, and set QUERN_NATS_SERVER to its path");
+  EXPECT_EQ(Refusal(),
+            "FAILED_PRECONDITION: members: " + options_.program +
+                " has version 2.9.10, and a cluster of servers needs 2.12 or later: "
+                "install nats-server 2.15.2 or later, and set QUERN_NATS_SERVER to its path");
   EXPECT_FALSE(std::filesystem::exists(options_.data));
 }
 
 TEST_F(NatsMembersTest, ServersBeyondThisMachineNeedAKey) {
+  options_.insecure = false;
   options_.members = "n0=192.0.2.1,n1=192.0.2.2,n2=192.0.2.3";
   options_.data.clear();  // so that nothing is dialled if the key were not missed
 

@@ -50,7 +50,7 @@ class ThreeServers {
  public:
   static bool AreAvailable() {
     const StatusOr<std::string> program = NatsServer::Program();
-    return program.ok() && CheckProgram(*program).ok();
+    return program.ok() && CheckProgram(*program, /*allows_old_server=*/true).ok();
   }
 
   ThreeServers() {
@@ -87,7 +87,8 @@ class ThreeServers {
                                .node = node,
                                .data = folder_.path() + "/" + node,
                                .key_file = folder_.path() + "/keys",
-                               .logger = &NullLogger()})
+                               .logger = &NullLogger(),
+                               .allow_old_server = true})
         .value();
   }
 

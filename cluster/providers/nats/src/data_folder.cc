@@ -13,6 +13,7 @@
 #include <filesystem>
 
 #include "quern/runtime/clock.h"
+#include "quern/support/private_files.h"
 #include "quern/support/watched_process.h"
 
 namespace quern::cluster {
@@ -101,13 +102,13 @@ Status LockFile(int fd, const std::string& path, Logger& logger) {
 }  // namespace
 
 StatusOr<DataFolder> DataFolder::Lock(const std::string& path, Logger& logger) {
-  std::error_code error;
-  std::filesystem::create_directories(path, error);
-  if (error) return CannotUse(path, error.value());
-  support::Fd file = support::AboveStandardStreams(
-      support::Fd(open((path + kLockFile).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644)));
+  if (const std::error_code error = support::CreatePrivateFolder(path))
+    return CannotUse(path, error.value());
+  support::Fd file = support::AboveStandardStreams(support::Fd(
+      open((path + kLockFile).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, support::kPrivateFileMode)));
   if (file.get() < 0) return CannotUse(path, errno);
   if (Status locked = LockFile(file.get(), path, logger); !locked.ok()) return locked;
+  if (Status closed = support::ProtectDataFolder(path); !closed.ok()) return closed;
   DataFolder folder(path, std::move(file));
   if (!folder.HasRoom()) return CannotUse(path, ENOSPC);
   return folder;

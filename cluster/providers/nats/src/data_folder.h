@@ -22,8 +22,8 @@ namespace quern::cluster {
 
 class DataFolder {
  public:
-  // Creates the folder if it is missing, and locks it. If the file system does not support locks,
-  // that is logged and accepted. Blocks for up to 1 s if another process holds the lock, and up to
+  // Creates the folder if it is missing, closes it to other users, and locks it. If the file system
+  // does not support locks, that is logged and accepted. Blocks for up to 1 s if another process holds the lock, and up to
   // 5 s while the server of a killed process ends.
   //   ALREADY_EXISTS      Another server uses the folder.
   //   RESOURCE_EXHAUSTED  Its disk is full.

@@ -29,6 +29,7 @@
 #include "quern/runtime/internal/start_thread.h"
 #include "quern/runtime/random.h"
 #include "quern/support/fd.h"
+#include "quern/support/private_files.h"
 #include "quern/support/subprocess.h"
 #include "quern/support/watched_process.h"
 #include "server_configuration.h"
@@ -52,6 +53,17 @@ std::string ReadFile(const std::string& path) {
 }
 
 int ReadNumber(const std::string& path) { return std::atoi(ReadFile(path).c_str()); }
+
+// Writes a new file, because another user may still have the old one open.
+Status WritePrivateFile(const std::string& path, const std::string& text) {
+  unlink(path.c_str());
+  const support::Fd file(
+      open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, support::kPrivateFileMode));
+  if (file.valid()) errno = ENOSPC;  // for a short write
+  if (file.valid() && std::cmp_equal(write(file.get(), text.data(), text.size()), text.size()))
+    return absl::OkStatus();
+  return absl::ErrnoToStatus(errno, "write " + path);
+}
 
 // Locks the gate file while this process starts or ends the server.
 class Gate {
@@ -93,6 +105,7 @@ class LocalNatsServer::Share {
   Status Start();
   void Stop();
 
+  const std::string& token() const { return token_; }
   uint16_t port() const { return port_; }
   int pid() const { return pid_; }
 
@@ -111,6 +124,7 @@ class LocalNatsServer::Share {
 
   // These methods require the gate. `port` 0 picks a free port.
   Status EnterNetwork(bool alone);
+  Status ChooseToken(bool alone);
   Status Ensure(uint16_t port);
   Status StartServer(uint16_t port);
   Status StartConfigured(const std::string& program, const DataFolder& folder, uint16_t port,
@@ -135,6 +149,7 @@ class LocalNatsServer::Share {
 
   const LocalNatsServerOptions options_;
   std::string folder_;  // canonical path, without symbolic links
+  std::string token_;   // empty if the server demands none
   const support::Fd stop_;
   support::Fd gate_;
   support::Fd users_;
@@ -147,13 +162,15 @@ class LocalNatsServer::Share {
 };
 
 Status LocalNatsServer::Share::Start() {
-  std::error_code error;
-  std::filesystem::create_directories(folder_, error);
+  std::error_code error = support::CreatePrivateFolder(folder_);
   if (!error) folder_ = std::filesystem::canonical(folder_, error).string();
-  constexpr int kFlags = O_RDWR | O_CREAT | O_CLOEXEC;
+  const auto lock_file = [this](const char* name) {
+    return support::AboveStandardStreams(support::Fd(
+        open(File(name).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, support::kPrivateFileMode)));
+  };
   if (!error) {
-    gate_ = support::AboveStandardStreams(support::Fd(open(File("gate").c_str(), kFlags, 0644)));
-    users_ = support::AboveStandardStreams(support::Fd(open(File("users").c_str(), kFlags, 0644)));
+    gate_ = lock_file("gate");
+    users_ = lock_file("users");
   }
   if (gate_.get() < 0 || users_.get() < 0) {
     const std::string why = error ? error.message() : std::strerror(errno);
@@ -165,6 +182,8 @@ Status LocalNatsServer::Share::Start() {
   // The port may change only while no other process uses the server.
   const bool alone = flock(users_.get(), LOCK_EX | LOCK_NB) == 0;
   Status ready = EnterNetwork(alone);
+  if (ready.ok()) ready = support::ProtectDataFolder(folder_);
+  if (ready.ok()) ready = ChooseToken(alone);
   if (!ready.ok()) return ready;
   ready = Ensure(alone ? 0 : static_cast<uint16_t>(ReadNumber(File("port"))));
   if (!alone && absl::IsAlreadyExists(ready) && DataFolder::IsInUse(folder_)) {
@@ -188,8 +207,26 @@ Status LocalNatsServer::Share::EnterNetwork(bool alone) {
   const bool differs = !own.empty() && !theirs.empty() && own != theirs;
   if (!alone) return differs ? SharedElsewhere("in another network namespace") : absl::OkStatus();
   if (differs) EndServer();  // if its users were killed, it still runs
-  if (own != theirs) std::ofstream(File("network")) << own;
+  if (own != theirs) WritePrivateFile(File("network"), own).IgnoreError();
   return absl::OkStatus();
+}
+
+// The token stays in the configuration. A server without one keeps running for the processes that use it.
+Status LocalNatsServer::Share::ChooseToken(bool alone) {
+  const std::string configuration = ReadFile(File("conf"));
+  token_ = TokenIn(configuration);
+  if (!token_.empty()) return absl::OkStatus();
+  if (!alone && !configuration.empty()) {
+    options_.logger->Log(LogLevel::kWarn,
+                         "an earlier version has started the local nats-server, which is open to "
+                         "all users of this machine: stop all its processes once to close it",
+                         {{"data", folder_}});
+    return absl::OkStatus();
+  }
+  if (alone) EndServer();  // if its users were killed, it still runs
+  const StatusOr<std::string> token = NatsServer::NewToken();
+  token_ = token.value_or("");
+  return token.status();
 }
 
 Status LocalNatsServer::Share::Ensure(uint16_t port) {
@@ -241,23 +278,27 @@ Status LocalNatsServer::Share::StartServer(uint16_t port) {
 
 Status LocalNatsServer::Share::StartConfigured(const std::string& program, const DataFolder& folder,
                                                uint16_t port, bool sync_always) {
-  std::ofstream(File("conf")) << JetStreamConfiguration(folder.Capacity(), sync_always);
-  const std::string at = std::to_string(port);  // a stream would group the digits by the locale
-  std::ofstream(File("port")) << at << "\n";
+  Status written =
+      WritePrivateFile(File("conf"), JetStreamConfiguration(folder.Capacity(), sync_always) +
+                                         TokenConfiguration(token_));
+  written.Update(WritePrivateFile(File("port"), std::to_string(port) + "\n"));
+  if (!written.ok()) return written;
   unlink(File("pid").c_str());
   std::error_code ignored;
   const std::string path = std::filesystem::absolute(program, ignored);  // the server runs in "/"
   std::vector<std::string> command = ServerCommand(path, "127.0.0.1", port, folder_, /*name=*/"");
   command.insert(command.end(), {"-P", File("pid"), "-c", File("conf")});
-  const support::Fd log = support::AboveStandardStreams(support::Fd(
-      open(File("log").c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0644)));
+  const support::Fd log = support::AboveStandardStreams(
+      support::Fd(open(File("log").c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC,
+                       support::kPrivateFileMode)));
   if (!log.valid()) return absl::ErrnoToStatus(errno, "write " + File("log"));
   const auto started =
       support::Subprocess::Start({.command = std::move(command),
                                   .descriptors = {{log.get(), STDOUT_FILENO},
                                                   {log.get(), STDERR_FILENO},
                                                   {folder.lock_fd(), STDERR_FILENO + 1}},
-                                  .group = support::Subprocess::Group::kDetached});
+                                  .group = support::Subprocess::Group::kDetached,
+                                  .has_private_files = true});
   if (started == nullptr) return absl::ErrnoToStatus(errno, "run " + path);
   port_ = port;
   Watch(started->pid());
@@ -332,7 +373,7 @@ void LocalNatsServer::Share::Signal(int number, const char* why) {
 }
 
 bool LocalNatsServer::Share::AwaitEnd() {
-  ServerProbe probe("127.0.0.1", port_, ServerRole::kSingle, options_.hang_timeout);
+  ServerProbe probe("127.0.0.1", port_, ServerRole::kSingle, options_.hang_timeout, token_);
   const Duration pause = probe.interval();
   bool write_failed = false;
   while (true) {
@@ -422,7 +463,7 @@ void LocalNatsServer::Stop() {
 }
 
 std::string LocalNatsServer::url() const {
-  return "nats://127.0.0.1:" + std::to_string(share_->port());
+  return ServerUrl("127.0.0.1", share_->port(), share_->token());
 }
 uint16_t LocalNatsServer::port() const { return share_->port(); }
 int LocalNatsServer::pid() const { return share_->pid(); }

@@ -3,9 +3,13 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdlib>
 #include <system_error>
 #include <utility>
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
 
 #include "data_folder.h"
 #include "default_logger.h"
@@ -14,6 +18,7 @@
 #include "quern/cluster/option_timeout.h"
 #include "quern/runtime/internal/start_thread.h"
 #include "quern/runtime/random.h"
+#include "server_configuration.h"
 
 namespace quern::cluster {
 namespace {
@@ -45,12 +50,23 @@ StatusOr<std::string> NatsServer::Program(const std::string& program) {
                              "to its path");
 }
 
+StatusOr<std::string> NatsServer::NewToken() {
+  std::string bytes(16, '\0');
+  if (getentropy(bytes.data(), bytes.size()) != 0)
+    return absl::ErrnoToStatus(errno, "nats-server: make a token");
+  return absl::BytesToHexString(bytes);
+}
+
 StatusOr<std::unique_ptr<NatsServer>> NatsServer::Start(NatsServerOptions options) {
   if (options.logger == nullptr) options.logger = &DefaultLogger();
   if (Status valid =
           CheckTimeout("nats-server: NatsServerOptions::start_timeout", options.start_timeout);
       !valid.ok()) {
     return valid;
+  }
+  if (!std::ranges::all_of(options.token, absl::ascii_isalnum)) {
+    return absl::InvalidArgumentError(
+        "nats-server: NatsServerOptions::token may have only letters and digits");
   }
   StatusOr<std::string> program = Program(options.program);
   if (!program.ok()) return program.status();
@@ -96,9 +112,7 @@ void NatsServer::Stop() {
 void NatsServer::Reload() { supervisor_->Reload(); }
 
 std::string NatsServer::url() const {
-  const std::string& host = supervisor_->host();
-  const bool is_ipv6 = host.find(':') != std::string::npos;
-  return "nats://" + (is_ipv6 ? "[" + host + "]" : host) + ":" + std::to_string(port());
+  return ServerUrl(supervisor_->host(), port(), supervisor_->token());
 }
 uint16_t NatsServer::port() const { return supervisor_->port(); }
 int NatsServer::pid() const { return supervisor_->pid(); }

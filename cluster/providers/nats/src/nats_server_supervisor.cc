@@ -90,7 +90,8 @@ void NatsServer::Supervisor::Serve() {
 }
 
 bool NatsServer::Supervisor::AwaitDeath(std::string* how) {
-  probe_ = std::make_unique<ServerProbe>(host_, port_, role_, options_.hang_timeout);
+  probe_ =
+      std::make_unique<ServerProbe>(host_, port_, role_, options_.hang_timeout, options_.token);
   DiskWaits disk_waits(pid_);
   while (true) {
     probe_->Ask();
@@ -161,6 +162,8 @@ Status NatsServer::Supervisor::StartOne() {
     const Status status = StartConfigured();
     const bool understood = std::none_of(lines_.begin(), lines_.end(), RejectsConfiguration);
     if (!absl::IsUnavailable(status) || understood || options_.cluster) return status;
+    // Without its configuration, the server would demand no token.
+    if (configuration_ == Configuration::kCapacity && !options_.token.empty()) return status;
     if (configuration_ == Configuration::kCapacityAndSync) {
       options_.logger->Log(LogLevel::kInfo,
                            "this nats-server has no sync_interval: a power loss may take the "
@@ -192,7 +195,8 @@ Status NatsServer::Supervisor::StartConfigured() {
     arguments.insert(arguments.end(), {"-c", kDescriptors + std::to_string(configuration.get())});
   }
   support::Subprocess::Options launch{.command = std::move(arguments),
-                                      .capture = support::Subprocess::Capture::kPipe};
+                                      .capture = support::Subprocess::Capture::kPipe,
+                                      .has_private_files = true};
   for (const int fd : inherited) launch.descriptors.push_back({fd, fd});
   child_ = support::Subprocess::Start(launch);
   if (child_ == nullptr) return absl::ErrnoToStatus(errno, "run " + program_);
@@ -222,7 +226,9 @@ StatusOr<support::Fd> NatsServer::Supervisor::WriteConfiguration() {
   capacity_ = std::max(capacity_, folder_.Capacity());
   std::string text =
       JetStreamConfiguration(capacity_, configuration_ == Configuration::kCapacityAndSync);
-  if (options_.cluster) text += ClusterConfiguration(*options_.cluster, options_.name, port_);
+  text += TokenConfiguration(options_.token);
+  if (options_.cluster)
+    text += ClusterConfiguration(*options_.cluster, options_.name, port_, options_.token);
   support::Fd file =
       support::AboveStandardStreams(support::Fd(memfd_create("nats-server.conf", MFD_CLOEXEC)));
   if (file.get() < 0 ||

@@ -33,6 +33,7 @@ class NatsServer::Supervisor {
   void Reload() { reload_ = true; }
 
   const std::string& host() const { return host_; }
+  const std::string& token() const { return options_.token; }
   uint16_t port() const { return port_; }
   int pid() const { return pid_; }
   int restarts() const { return restarts_; }

@@ -12,8 +12,12 @@ namespace quern::cluster {
 
 bool NatsServers::Server::MayLoseWrites() const { return !IsVersionFrom(version, 2, 15, 2); }
 
-// An announced address that is silent does not count, because a server announces all its interfaces.
 NatsServers NatsServers::Survey(const std::string& url) {
+  return Survey(url, kNatsGreetingTimeout);
+}
+
+// An announced address that is silent does not count, because a server announces all its interfaces.
+NatsServers NatsServers::Survey(const std::string& url, Duration timeout) {
   const StatusOr<support::NatsUrls> urls = support::NatsUrls::Parse(url);
   if (!urls.ok()) return {};
   std::vector<std::string> addresses;
@@ -27,7 +31,7 @@ NatsServers NatsServers::Survey(const std::string& url) {
   NatsServers servers;
   std::set<std::string> ids;
   for (size_t i = 0; i < addresses.size(); ++i) {
-    const StatusOr<ServerInfo> info = ReadServerInfo(addresses[i], kNatsGreetingTimeout);
+    const StatusOr<ServerInfo> info = ReadServerInfo(addresses[i], timeout);
     if (!info.ok() && i < named) ++servers.silent;
     if (!info.ok() || !ids.insert(info->id).second) continue;
     servers.running.push_back({info->name, addresses[i], info->version});

@@ -11,11 +11,13 @@ namespace {
 
 // NATS's client protocol consists of text lines that end in \r\n. The server sends the first one.
 constexpr std::string_view kLineEnd = "\r\n";
-constexpr std::string_view kGreeting =
-    "CONNECT {\"verbose\":false,\"pedantic\":false,\"name\":\"quern supervisor\"}\r\n"
-    "SUB _INBOX.quern.supervisor 1\r\n";
 constexpr size_t kProbeLineBytesMax = 1 << 16;
 constexpr std::string_view kQuestion = "PUB $JS.API.INFO _INBOX.quern.supervisor 0\r\n\r\n";
+
+std::string GreetingWith(const std::string& token) {
+  return R"(CONNECT {"verbose":false,"pedantic":false,"name":"quern supervisor","auth_token":")" +
+         token + "\"}\r\nSUB _INBOX.quern.supervisor 1\r\n";
+}
 
 }  // namespace
 
@@ -34,8 +36,8 @@ bool SaysWriteFailed(std::string_view log, ServerRole role) {
 
 // Like Go's net.Listen, it prefers the first IPv4 address of a name.
 ServerProbe::ServerProbe(const std::string& host, uint16_t port, ServerRole role,
-                         Duration hang_timeout)
-    : role_(role), hang_timeout_(hang_timeout) {
+                         Duration hang_timeout, const std::string& token)
+    : role_(role), hang_timeout_(hang_timeout), greeting_(GreetingWith(token)) {
   for (const int family : {AF_INET, AF_INET6}) {
     addrinfo hints{};
     hints.ai_family = family;
@@ -105,7 +107,7 @@ void ServerProbe::Take(std::string_view line) {
     Disconnect();
   } else if (line.starts_with("INFO ") && !greeted_) {
     greeted_ = true;
-    Send(kGreeting);
+    Send(greeting_);
     if (connection_.get() >= 0) Send(kQuestion);
   } else if (line.starts_with("MSG ")) {
     in_reply_ = true;

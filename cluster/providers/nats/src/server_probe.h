@@ -40,7 +40,8 @@ bool SaysWriteFailed(std::string_view log, ServerRole role);
 class ServerProbe {
  public:
   // With a `hang_timeout` of zero or Duration::max(), the probe is disabled and sends nothing.
-  ServerProbe(const std::string& host, uint16_t port, ServerRole role, Duration hang_timeout);
+  ServerProbe(const std::string& host, uint16_t port, ServerRole role, Duration hang_timeout,
+              const std::string& token);
 
   bool enabled() const {
     return hang_timeout_ > Duration::zero() && hang_timeout_ != Duration::max();
@@ -67,6 +68,7 @@ class ServerProbe {
 
   const ServerRole role_;
   const Duration hang_timeout_;
+  const std::string greeting_;
   sockaddr_storage address_{};
   socklen_t address_bytes_ = 0;  // 0: the host is unknown
   support::Fd connection_;

@@ -15,6 +15,8 @@
 #include "../nats_dialer.h"
 #include "../nats_limits.h"
 #include "../nats_server_info.h"
+#include "quern/cluster/internal/nats_servers.h"
+#include "quern/support/private_files.h"
 #include "quern/support/subprocess.h"
 
 namespace quern::cluster {
@@ -73,7 +75,7 @@ Status CheckKeys(const ListedServer& server, const ServerInfo& info, const NatsS
 
 // Before 2.12 a server that has lost its disk votes for any other one, also for one that lacks
 // acknowledged writes (nats-server, pull request 7038, "Empty log protection").
-Status CheckProgram(const std::string& program) {
+Status CheckProgram(const std::string& program, bool allows_old_server) {
   const auto child = support::Subprocess::Start(
       {.command = {program, "--version"}, .capture = support::Subprocess::Capture::kPipe});
   if (child == nullptr) return absl::ErrnoToStatus(errno, "members: run " + program);
@@ -83,11 +85,17 @@ Status CheckProgram(const std::string& program) {
     constexpr std::string_view kBegin = "nats-server: v";
     if (line.starts_with(kBegin)) version = line.substr(kBegin.size());
   }
-  if (IsVersionFrom(version, 2, 12, 0)) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      "members: " + program + " has version " + version +
-      ", and a cluster of servers needs 2.12 or later: install a current nats-server, and set "
-      "QUERN_NATS_SERVER to its path");
+  if (IsVersionFrom(version, 2, 12, 0)) {
+    if (allows_old_server || !NatsServers::Server{"", "", version}.MayLoseWrites()) return {};
+    return absl::FailedPreconditionError(
+        "members: " + program + " has version " + version +
+        ", which can lose acknowledged writes in a power failure: install nats-server 2.15.2 or "
+        "later, or accept that with QUERN_ALLOW_OLD_NATS_SERVER=yes");
+  }
+  return absl::FailedPreconditionError("members: " + program + " has version " + version +
+                                       ", and a cluster of servers needs 2.12 or later: install "
+                                       "nats-server 2.15.2 or later, and set "
+                                       "QUERN_NATS_SERVER to its path");
 }
 
 Status CheckRunningServer(const ListedServer& server, const std::string& cluster_name,
@@ -139,10 +147,10 @@ Status CheckFolder(const std::string& folder, const std::string& owner) {
 
 Status MarkFolder(const std::string& folder, const std::string& owner) {
   if (OwnerOfFolder(folder) == owner) return absl::OkStatus();
-  std::error_code ignored;  // open() fails as well
-  std::filesystem::create_directories(folder, ignored);
+  support::CreatePrivateFolder(folder);  // if it fails, open() does as well
   const std::string line = owner + "\n";
-  const support::Fd file(open((folder + kOwnerFile).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
+  const support::Fd file(open((folder + kOwnerFile).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC,
+                              support::kPrivateFileMode));
   if (file.get() >= 0 &&
       write(file.get(), line.data(), line.size()) == static_cast<ssize_t>(line.size()) &&
       fsync(file.get()) == 0) {

@@ -13,7 +13,7 @@
 namespace quern::cluster {
 
 // Runs `program` to learn its version. FAILED_PRECONDITION if it is too old.
-Status CheckProgram(const std::string& program);
+Status CheckProgram(const std::string& program, bool allows_old_server);
 
 // Compares a running server with what this node expects of it.
 //   UNAVAILABLE          It does not answer.

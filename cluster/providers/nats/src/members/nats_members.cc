@@ -94,7 +94,13 @@ class NatsMembers::Impl {
     if (options_.key_file.empty()) {
       const bool stays_here =
           list_.servers.front().address.IsLoopback() && options_.listen_host.empty();
-      if (stays_here || options_.insecure) return absl::OkStatus();
+      if (options_.insecure || (stays_here && own_ == nullptr)) return absl::OkStatus();
+      if (stays_here) {
+        return absl::FailedPreconditionError(
+            "key_file: the server needs the cluster's key, or every user of this machine could "
+            "change the records: make one with \"quern keys " +
+            options_.cluster + ".keys\", or accept that with QUERN_INSECURE=yes");
+      }
       return absl::FailedPreconditionError(
           "key_file: servers beyond this machine need the cluster's key, also if the nodes have "
           "certificates: make one with \"quern keys " +
@@ -141,11 +147,11 @@ class NatsMembers::Impl {
     const StatusOr<std::string> program = NatsServer::Program(options_.program);
     if (!program.ok()) {
       return absl::NotFoundError(
-          "members: there is no nats-server to start: install one of version 2.12 or later, and "
-          "set "
-          "QUERN_NATS_SERVER to its path");
+          "members: there is no nats-server to start: install one of version 2.15.2 or later, and "
+          "set QUERN_NATS_SERVER to its path");
     }
-    if (Status current = CheckProgram(*program); !current.ok()) return current;
+    if (Status current = CheckProgram(*program, options_.allow_old_server); !current.ok())
+      return current;
     if (Status marked = MarkFolder(options_.data, owner); !marked.ok()) return marked;
     auto started = NatsServer::Start({.data_folder = options_.data,
                                       .port = own_->address.port,

@@ -11,7 +11,7 @@
 // its processes were killed, the server runs until the next one that uses it has stopped; `kill
 // $(cat FOLDER/nats-server.pid)` ends it by hand. Its log is FOLDER/nats-server.log.
 //
-// It listens on loopback without a password, so every user of the machine can reach it. With
+// It listens on loopback, and demands a token that only this user can read in the folder. With
 // nats-server 2.15.2 or later, acknowledged writes survive a power failure.
 //
 // Runs options.program, or else the program named by QUERN_NATS_SERVER, or else nats-server from
@@ -56,7 +56,7 @@ class LocalNatsServer {
   // the thread. Idempotent.
   void Stop();
 
-  std::string url() const;  // "nats://127.0.0.1:21042"
+  std::string url() const;  // "nats://TOKEN@127.0.0.1:21042"
   uint16_t port() const;
   int pid() const;  // of the server; 0 while it does not run
 

@@ -39,13 +39,15 @@ struct NatsMembersOptions {
   std::string members;
   std::string node;       // the name of this node. It runs a server if `members` has that name
   std::string data = {};  // the folder of that server; created if missing, never deleted
-  // The cluster's keys, as `quern keys` writes them. Hosts beyond loopback need them, or `insecure`.
+  // The cluster's keys, as `quern keys` writes them. The servers need them, or `insecure`.
   std::string key_file = {};
   bool insecure = false;
   // The address on which the server listens, such as 0.0.0.0 behind NAT. Empty: its HOST.
   std::string listen_host = {};
   std::string program = {};  // as in NatsServerOptions
   Logger* logger = nullptr;  // null: warnings and errors to standard error
+  // Also runs a nats-server from 2.12 to 2.15.1, which can lose acknowledged writes in a power failure.
+  bool allow_old_server = false;
 };
 
 class NatsMembers {

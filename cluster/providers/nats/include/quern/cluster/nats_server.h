@@ -1,7 +1,8 @@
 // A nats-server with JetStream as a supervised child process, so that a first cluster needs no
 // administered broker.
 //
-//   auto server = NatsServer::Start({.data_folder = "/tmp/demo/us-west"});
+//   auto server = NatsServer::Start(
+//       {.data_folder = "/tmp/demo/us-west", .token = NatsServer::NewToken().value()});
 //   if (!server.ok()) return server.status();
 //   auto plane = NatsControlPlane::Connect({.url = (*server)->url(), .cluster = "us-west"});
 //
@@ -89,12 +90,16 @@ struct NatsServerOptions {
   // After serving for this long, the server has all of restarts_max available again.
   Duration restarts_forgotten_after = std::chrono::minutes(10);
   std::optional<NatsServerCluster> cluster = std::nullopt;
+  // Letters and digits that clients must show, as NatsServer::NewToken() returns them. Empty: every user of
+  // the machine can read and change the data through the port.
+  std::string token = {};
 };
 
 class NatsServer {
  public:
   // Returns when the server is ready. Blocks the thread. The error message is one line that says
   // how to fix the problem.
+  //   INVALID_ARGUMENT    The token has another character than letters and digits.
   //   NOT_FOUND           The program does not exist.
   //   ALREADY_EXISTS      The port is taken, or another server uses the data folder.
   //   RESOURCE_EXHAUSTED  The disk of the data folder is full.
@@ -115,13 +120,16 @@ class NatsServer {
   // Makes the server read its certificates again, within a fifth of hang_timeout.
   void Reload();
 
-  std::string url() const;  // "nats://127.0.0.1:21042"
+  std::string url() const;  // "nats://127.0.0.1:21042", or "nats://TOKEN@127.0.0.1:21042"
   uint16_t port() const;
   int pid() const;       // 0 while it is not running
   int restarts() const;  // so far
 
   // Returns the program that Start() would run. NOT_FOUND: the message says how to fix that.
   static StatusOr<std::string> Program(const std::string& program = {});
+
+  // Returns 128 random bits for NatsServerOptions::token. Fails if the kernel gives none.
+  static StatusOr<std::string> NewToken();
 
  private:
   class Supervisor;

@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "quern/runtime/clock.h"
+
 namespace quern::cluster {
 
 struct NatsServers {
@@ -24,6 +26,8 @@ struct NatsServers {
   // Reads the greetings of the servers in `url`, and of those that they announce. An invalid URL has
   // none. Blocks the thread for up to half a second per address.
   static NatsServers Survey(const std::string& url);
+  // The same with another time per address.
+  static NatsServers Survey(const std::string& url, Duration timeout);
 
   // Returns false if a server is too old to compare and set replicated records atomically.
   bool CanReplicate() const;
