@@ -43,6 +43,7 @@ quern_cc_library(
     src/http/http_server.cc
     src/http/listener.cc
     src/http/output_queue.cc
+    src/http/proxies.cc
     src/http/request_parser.cc
     ${tls_source}
   DEPS quern::runtime

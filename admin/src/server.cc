@@ -9,6 +9,7 @@
 
 #include "cluster/peer_server.h"
 #include "front/routes.h"
+#include "http/http_rules.h"
 #include "http/http_server.h"
 #include "quern/admin/limits.h"
 #include "quern/runtime/logger.h"
@@ -59,7 +60,8 @@ class Server::Impl {
                                 .prefix = "admin",
                                 .body_bytes_max = kBodyBytesMax,
                                 .connections_max = kConnectionsMax,
-                                .idle_timeout = kConnectionPatience},
+                                .idle_timeout = kConnectionPatience,
+                                .has_optional_tls = true},
               system.logger(), [this](HttpRequest request, Respond respond) {
                 routes_.Handle(std::move(request), std::move(respond));
               }) {}
@@ -86,6 +88,12 @@ Status Server::Impl::Start(remoting::Streams& streams, const Options& options) {
     StatusOr<std::string> bound = http_->Listen(options);
     if (!bound.ok()) return bound.status();
     address_ = *std::move(bound);
+  }
+  // The node starts all the same, because its probes need the port.
+  if (http_->is_on_network() && !options.token_file.empty() && options.certificate_file.empty() &&
+      options.proxies.empty()) {
+    logger.Log(LogLevel::kWarn, "the admin port refuses tokens from other machines without TLS",
+               {{"advice", AdviceOnClearText("admin")}});
   }
   // Programs that are older than the admin port must start where a sandbox forbids such sockets.
   if (Status local =

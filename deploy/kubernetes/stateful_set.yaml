@@ -61,6 +61,9 @@ spec:
             # The probes come to the address of the pod. IPv6: "[::]:7070".
             - {name: QUERN_ADMIN_LISTEN, value: "0.0.0.0:7070"}
             - {name: QUERN_ADMIN_TOKEN_FILE, value: /etc/shop/admin.token}
+            # Prometheus sends the token by TLS. The probes need neither.
+            - {name: QUERN_ADMIN_CERTIFICATE_FILE, value: /etc/shop/admin.pem}
+            - {name: QUERN_ADMIN_PRIVATE_KEY_FILE, value: /etc/shop/admin-key.pem}
             - {name: QUERN_MIN_MEMBERS, value: "2"}
             - {name: QUERN_WORKERS, value: "2"}
             - {name: QUERN_JOIN_TIMEOUT, value: 30s}
@@ -107,4 +110,6 @@ spec:
             items:
               - {key: cluster.keys, path: cluster.keys}
               - {key: admin.token, path: admin.token}
+              - {key: admin.pem, path: admin.pem}
+              - {key: admin-key.pem, path: admin-key.pem}
               - {key: nats.credentials, path: nats.credentials}

@@ -10,6 +10,8 @@ rule_files:
 scrape_configs:
   - job_name: quern-shop
     metrics_path: /metrics
+    scheme: https
+    tls_config: {ca_file: admin.pem, server_name: shop}
     authorization:
       credentials_file: admin.token
     # Without Kubernetes, list the nodes: static_configs: [{targets: ["10.0.0.5:7070"]}]

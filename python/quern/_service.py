@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import ipaddress
 import json
 import math
 import os
@@ -62,6 +63,15 @@ def _base_url(text: str) -> str:
     return str(url).rstrip("/")
 
 
+def _crosses_network_in_clear_text(base: str) -> bool:
+    url = httpx.URL(base)
+    try:
+        is_local = ipaddress.ip_address(url.host).is_loopback
+    except ValueError:
+        is_local = url.host == "localhost"
+    return url.scheme == "http" and not is_local
+
+
 def _checked(headers: Mapping[str, str]) -> dict[bytes, bytes]:
     for name, value in headers.items():
         if not re.fullmatch(r"[\w!#$%&'*+.^`|~-]+", name, re.ASCII) or re.search(r"[\x00-\x1f\x7f]", value.strip()):
@@ -86,6 +96,11 @@ class Service:
         bases = [_base_url(url) for url in ([urls] if isinstance(urls, str) else urls)]
         if not bases:
             raise ValueError("a client needs at least one URL")
+        if token and (exposed := next(filter(_crosses_network_in_clear_text, bases), None)):
+            raise ValueError(
+                f"the token would reach {exposed} in clear text: write https://, or if a proxy on this machine encrypts it, "
+                "pass the header Authorization in headers="
+            )
         self._rotation = Rotation(bases)
         self._headers = _checked({**(headers or {}), **({"Authorization": "Bearer " + token.strip()} if token else {})})
         self._timeout = _seconds("timeout", timeout)

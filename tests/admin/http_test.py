@@ -9,6 +9,7 @@ import resource
 import socket
 import ssl
 import subprocess
+import sys
 import unittest
 
 from nodes import PATIENCE, NodeTest, UnixConnection
@@ -183,6 +184,44 @@ class AccessTest(NodeTest):
             os.seteuid(0)
         self.assertEqual(node.fetch(OVERVIEW, connection=connection)[0], 403)
 
+    def test_without_a_token_other_users_get_only_health_checks(self):
+        if os.geteuid() != 0:
+            self.skipTest("only root can become another user")
+        node = self.start("a").serving()
+
+        def status(path):
+            connection = node.connection()
+            os.seteuid(65534)
+            try:
+                connection.connect()
+            finally:
+                os.seteuid(0)
+            return node.fetch(path, connection=connection)[0]
+
+        self.assertEqual([status(path) for path in ("/ready", "/metrics", OVERVIEW)], [200, 403, 403])
+
+    def test_a_token_from_another_machine_needs_tls_or_a_named_proxy(self):
+        if subprocess.run(["unshare", "-rn", "true"], check=False, capture_output=True).returncode != 0:
+            self.skipTest("no network namespace")
+        script = 'ip link set lo up && ip address add 10.213.0.1/32 dev lo && exec "$@"'
+        subprocess.run(["unshare", "-rn", "sh", "-c", script, "sh", sys.executable, "-B", __file__, f"{type(self).__name__}.in_a_namespace"], check=True)
+
+    def in_a_namespace(self):
+        (self.folder / "token").write_text("s3cret\n")
+        certificate, key = self.certificate("server")
+        context = ssl.create_default_context(cafile=certificate)
+        context.check_hostname = False
+
+        def status(node, path="/metrics", host="10.213.0.1", kind=http.client.HTTPConnection, **options):
+            connection = kind(node.address.replace("0.0.0.0", host), timeout=PATIENCE, **options)
+            return node.fetch(path, headers={"Authorization": "Bearer s3cret"}, connection=connection)[0]
+
+        plain, proxied, secured = (self.start("a", admin_listen="0.0.0.0:0", admin_token_file=self.folder / "token", **more).serving() for more in (
+            {"admin_proxies": "10.213.1.0/24"}, {"admin_proxies": "fd00::1,10.213.0.0/24"}, {"admin_certificate_file": certificate, "admin_private_key_file": key}))
+
+        self.assertEqual([status(plain), status(plain, "/ready"), status(plain, host="127.0.0.1"), status(proxied)], [403, 200, 200, 200])
+        self.assertEqual([status(secured), status(secured, "/ready"), status(secured, kind=http.client.HTTPSConnection, context=context)], [403, 200, 200])
+
     def test_a_socket_file_is_private_and_is_removed(self):
         path = self.folder / "admin.sock"
         node = self.start("a", admin_listen=f"unix:{path}", admin_local_socket="no").serving()
@@ -213,7 +252,7 @@ class AccessTest(NodeTest):
 
         self.assertEqual([status("/ready"), status(OVERVIEW), status(OVERVIEW, known)], [200, 401, 200])
         self.assertRaises((OSError, http.client.HTTPException), status, OVERVIEW, stranger)
-        self.assertRaises((OSError, http.client.HTTPException), node.fetch, "/ready")
+        self.assertEqual([node.fetch(path)[0] for path in ("/ready", OVERVIEW)], [200, 401], "a probe needs no TLS")
         self.certificate("server")
         self.assertEqual(status("/ready"), 200, "a renewed certificate is used at once")
         server[1].write_bytes(stranger[1].read_bytes())
@@ -267,6 +306,7 @@ class AccessTest(NodeTest):
         taken = self.start("first").serving().address
         for variables, expected in (
             ({"admin_listen": taken}, "UNAVAILABLE: admin.listen (QUERN_ADMIN_LISTEN): cannot listen on"),
+            ({"admin_proxies": "10.0.0.0/33"}, "(QUERN_ADMIN_PROXIES): \"10.0.0.0/33\" is no IP address"),
             ({"admin_listen": "seventy:x"}, "QUERN_ADMIN_LISTEN"),
             ({"admin_token_file": "s3cret"}, "(QUERN_ADMIN_TOKEN_FILE) cannot be read"),
             ({"admin_certificate_file": "a.pem"}, "(QUERN_ADMIN_PRIVATE_KEY_FILE) is missing"),

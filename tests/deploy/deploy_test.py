@@ -13,6 +13,7 @@ import shlex
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -78,12 +79,13 @@ class Process:
 
 class Node(Process):
     def __init__(self, test, variables, program=PROGRAM):
-        local = {"QUERN_LISTEN": "127.0.0.1:0", "QUERN_ADMIN_LISTEN": "127.0.0.1:0", "QUERN_CONTROL_PLANE": test.nats}
+        local = {"QUERN_LISTEN": "127.0.0.1:0", "QUERN_ADMIN_LISTEN": "127.0.0.1:0", "QUERN_CONTROL_PLANE": test.nats,
+                 "QUERN_ALLOW_OLD_NATS_SERVER": "yes"}
         self.variables = {**variables, **local}
         super().__init__(test, [program], self.variables)
 
     def get(self, path, **headers):
-        url = self.logged(r"admin port listens.*(http://[\d.:]+).*\n")
+        url = "http://" + self.logged(r"admin port listens.*https?://([\d.:]+).*\n")
         try:
             with HTTP.open(urllib.request.Request(url + path, headers=headers), timeout=PATIENCE) as response:
                 return response.status, response.read().decode()
@@ -119,7 +121,10 @@ class DeployTest(unittest.TestCase):
         path.parent.mkdir(parents=True, exist_ok=True)
         if secret == "cluster.keys":
             run(QUERN, "keys", path)
-        else:
+        elif secret == "admin.pem":
+            [command] = re.findall(r"^openssl req .*", read("README.md").replace("\\\n", " "), re.MULTILINE)
+            run(*shlex.split(command), cwd=path.parent)
+        elif secret != "admin-key.pem":  # it comes with the certificate
             path.write_text(TOKEN + "\n")
         path.chmod(0o440)
         return str(path)
@@ -299,6 +304,12 @@ class KubernetesTest(DeployTest):
                 node.wait_for(self.CONTAINER[probe]["httpGet"]["path"], Host="192.0.2.1:7070")
             self.assertEqual(node.get("/metrics")[0], 401)
             self.assertEqual(node.unread_variables(), set())
+        [job] = yaml.safe_load(read("prometheus/prometheus.yml"))["scrape_configs"]
+        name, port = job["tls_config"]["server_name"], nodes[0].logged(r"admin port listens.*https://[\d.]+:(\d+)")
+        context = ssl.create_default_context(cafile=f"{self.folder}{mounts['secrets']}/{job['tls_config']['ca_file']}")
+        with context.wrap_socket(socket.create_connection(("127.0.0.1", port), PATIENCE), server_hostname=name) as scrape:
+            scrape.sendall(f"GET /metrics HTTP/1.1\r\nHost: {name}\r\nAuthorization: Bearer {TOKEN}\r\n\r\n".encode())
+            self.assertEqual((job["scheme"], scrape.recv(12)), ("https", b"HTTP/1.1 200"))
         for node in nodes:
             node.stop()
 

@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import os
 import ssl
 import subprocess
 import sys
@@ -30,14 +31,44 @@ class AccessTest(NodeTest):
     def test_beyond_loopback_the_port_needs_a_policy(self):
         if subprocess.run(["unshare", "-rn", "true"], check=False, capture_output=True).returncode != 0:
             self.skipTest("no network namespace")
-        inner = ["unshare", "-rn", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-B", __file__, "AccessTest.in_a_namespace"]
+        inner = ["unshare", "-rn", "sh", "-c", 'ip link set lo up && ip address add 10.213.0.1/32 dev lo && exec "$@"', "sh",
+                 sys.executable, "-B", __file__, "AccessTest.in_a_namespace"]
         subprocess.run(inner, check=True)
 
     def in_a_namespace(self):
         self.assertIn("(QUERN_HTTP_LISTEN): other machines can reach", self.refusal(http_listen="0.0.0.0:0"))
-        for policy in {"http_allow_anonymous": "yes"}, {"hook": True}, {"http_token_file": self.tokens()}:
-            node = self.start(http_listen="0.0.0.0:0", **policy).serving()
-            self.assertEqual(node.call("probe/u/Who", X_User="u", Host="shop.example", Authorization="Bearer first-token-0123456789")[0], 200)
+
+        def status(**settings):
+            node = self.start(http_listen="10.213.0.1:0", **settings).serving()
+            return node.call("probe/u/Who", X_User="u", Host="shop.example", Authorization="Bearer first-token-0123456789")[0]
+
+        self.assertEqual(status(http_allow_anonymous="yes"), 200)
+        for secrets in {"hook": True}, {"http_token_file": self.tokens()}:
+            self.assertRegex(self.refusal(http_listen="0.0.0.0:0", **secrets), "in clear text.*QUERN_HTTP_PROXIES")
+            self.assertEqual([status(http_proxies=proxy, **secrets) for proxy in ("10.213.0.1", "10.213.0.2")], [200, 403])
+
+    def test_without_a_policy_other_users_are_refused(self):
+        if os.geteuid() != 0:
+            self.skipTest("only root can become another user")
+
+        def status(node):
+            connection = node.connection()
+            os.seteuid(65534)
+            try:
+                connection.connect()
+            finally:
+                os.seteuid(0)
+            return node.fetch("/v1/probe/a/Who", "POST", connection=connection)[0]
+
+        self.assertEqual([status(self.start(http_allow_anonymous=allowed).serving()) for allowed in ("no", "yes")], [403, 200])
+
+    def test_no_cache_may_keep_a_reply_unless_it_is_a_file(self):
+        node = self.start(hook=True).serving()
+        requests = (("/v1/probe/ann/Who", "POST"), ("/v1/probe/bob/Who", "POST"), ("/v1/topics/totals.ann", "HEAD"), ("/none", "GET"), ("/", "GET"))
+
+        rules = [node.fetch(*request, headers={"X-User": "ann"})[2].get_all("Cache-Control") for request in requests]
+
+        self.assertEqual(rules, [["no-store"]] * 4 + [["no-cache"]])
 
     def test_wrong_options_name_their_variable(self):
         self.assertIn("QUERN_HTTP_PRIVATE_KEY_FILE", self.refusal(http_certificate_file="a.pem"))

@@ -165,6 +165,9 @@ class Faults:
 
         self.assertEqual(next(events), quern.Event("t", 1))
 
+    def test_a_token_is_not_sent_to_another_machine_in_clear_text(self):
+        self.assertRaisesRegex(ValueError, "http://shop.invalid in clear text", self.client, ["localhost", "shop.invalid"], token="secret")
+
     def test_a_token_from_a_file_and_a_prefix_of_the_path_are_sent(self):
         self.client(f"http://{self.serve(SEVEN)}/shop/", token="secret\n").tell("k", 5, "Add")
 

@@ -326,7 +326,11 @@ class AccessTest(CommandTest):
         self.assertIn("Name it with --certificate-file", members(*trust, code=1))
         members(*trust, "--certificate-file", "stranger.pem", "--private-key-file", "stranger.key", code=1)
         members(*trust, "--certificate-file", "client.pem", "--private-key-file", "client.key", code=0)
-        self.assertIn("https://", run("members", "--admin", address).stderr)
+        self.assertIn("certificate", self.quern("members", "--admin", address, code=1).stderr)
+
+    def test_a_token_is_not_sent_to_another_machine_in_clear_text(self):
+        said = self.quern("members", "--admin", "shop.invalid:7070", "--token-file", "unread", code=2).stderr
+        self.assertIn("in clear text: write https://", said)
 
     @unittest.skipUnless(os.geteuid() == 0, "only root can run a program as another user")
     def test_another_user_is_told_whose_cluster_it_is(self):

@@ -7,6 +7,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
 
+#include "quern/remoting/internal/address.h"
 #include "quern/support/url.h"
 #include "tools/command_line.h"
 #include "tools/files.h"
@@ -46,6 +47,12 @@ StatusOr<std::string> ReadToken(const std::string& path) {
   return token;
 }
 
+bool StaysOnThisMachine(const Endpoint& endpoint) {
+  if (!endpoint.socket_path.empty()) return true;
+  const StatusOr<remoting::Address> address = remoting::Address::Parse(endpoint.Authority());
+  return address.ok() && address->IsLoopback();
+}
+
 StatusOr<Endpoint> WithCredentials(const NodeChoice& choice, const std::string& address) {
   StatusOr<Endpoint> endpoint = Endpoint::Parse(address);
   if (!endpoint.ok()) return endpoint;
@@ -67,6 +74,12 @@ StatusOr<Endpoint> WithCredentials(const NodeChoice& choice, const std::string& 
   std::string token_file = choice.token_file;
   if (token_file.empty() && choice.needs_token) token_file = Variable("QUERN_ADMIN_TOKEN_FILE");
   if (token_file.empty()) return endpoint;
+  if (!endpoint->tls && !StaysOnThisMachine(*endpoint)) {
+    return absl::InvalidArgumentError(
+        "the token would reach " + endpoint->ToString() +
+        " in clear text: write https:// and give the node QUERN_ADMIN_CERTIFICATE_FILE, or run "
+        "this command on its machine with --cluster");
+  }
   StatusOr<std::string> token = ReadToken(token_file);
   if (!token.ok()) return token.status();
   endpoint->token = *std::move(token);

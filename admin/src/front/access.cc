@@ -5,6 +5,7 @@
 #include <string>
 
 #include "http/http_rules.h"
+#include "quern/remoting/internal/peer_users.h"
 
 namespace quern::admin {
 
@@ -27,8 +28,14 @@ Status Access::Check(const HttpRequest& request) {
   using enum HttpClient::Listener;
   const HttpClient& client = request.client;
   if (client.listener == kLocalSocket) {
-    if (client.user == geteuid() || client.user == 0) return absl::OkStatus();
+    if (remoting::IsOwnUserOrRoot(client.user)) return absl::OkStatus();
     return absl::PermissionDeniedError("this node belongs to user " + std::to_string(geteuid()));
+  }
+  // This precedes the status 401, which would make a client send its token.
+  if (takes_tokens_ && !client.is_confidential) {
+    return absl::PermissionDeniedError(
+        "a token would cross the network in clear text, so only health checks are answered: " +
+        AdviceOnClearText("admin"));
   }
   // An operator who empties or removes the file wants to revoke its tokens.
   const bool has_lost_tokens = !tokens_.Refresh().ok();
@@ -53,6 +60,10 @@ Status Access::Check(const HttpRequest& request) {
     return absl::PermissionDeniedError(
         "this port is open to the network, so it answers only health checks: start the node with "
         "QUERN_ADMIN_TOKEN_FILE or QUERN_ADMIN_CA_FILE");
+  }
+  if (client.listener == kLoopback && !remoting::IsOwnUserOrRoot(client.user)) {
+    return absl::PermissionDeniedError("this node belongs to user " + std::to_string(geteuid()) +
+                                       ": for other users, start it with QUERN_ADMIN_TOKEN_FILE");
   }
   if (client.listener == kSocketFile || NamesThisMachine(request.host)) return absl::OkStatus();
   return absl::PermissionDeniedError(

@@ -22,8 +22,7 @@ HttpResponse WithSafeHeaders(HttpResponse response) {
         "'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"},
        {"X-Content-Type-Options", "nosniff"},
        {"Cross-Origin-Resource-Policy", "same-origin"},
-       {"Referrer-Policy", "no-referrer"},
-       {"Cache-Control", "no-store"}});
+       {"Referrer-Policy", "no-referrer"}});
   return response;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "http/http_rules.h"
+#include "quern/remoting/internal/peer_users.h"
 #include "quern/support/url.h"
 #include "service/answers.h"
 
@@ -66,6 +67,10 @@ bool Gatekeeper::has_policy() const {
          options_.authenticate != nullptr || options_.allow_anonymous;
 }
 
+bool Gatekeeper::takes_secrets() const {
+  return !options_.token_file.empty() || options_.authenticate != nullptr;
+}
+
 bool Gatekeeper::Lists(const std::string& origin) const {
   return std::ranges::count(origins_, origin) != 0;
 }
@@ -78,6 +83,11 @@ const std::string* Gatekeeper::NameOfToken(const HttpRequest& request, const Rou
 }
 
 StatusOr<std::string> Gatekeeper::Check(const HttpRequest& request, const Route* route, Time now) {
+  if (!request.client.is_confidential && takes_secrets()) {
+    return absl::PermissionDeniedError("this request has crossed the network in clear text from " +
+                                       request.client.address +
+                                       ", which is not in QUERN_HTTP_PROXIES");
+  }
   if (!options_.token_file.empty() && now >= next_refresh_) {
     has_lost_tokens_ = !tokens_.Refresh().ok();  // emptying the file revokes its tokens
     next_refresh_ = now + kTokenRefresh;
@@ -108,10 +118,14 @@ Status Gatekeeper::CheckWithoutCredentials(const HttpRequest& request) {
   if (!options_.ca_file.empty()) {
     return absl::UnauthenticatedError("this port needs a client's certificate");
   }
-  if (has_policy() || request.client.listener == HttpClient::Listener::kSocketFile ||
-      request.host == own_host_) {
+  if (has_policy() || request.client.listener == HttpClient::Listener::kSocketFile)
     return absl::OkStatus();
+  if (request.client.user != own_user_ && !remoting::IsOwnUserOrRoot(request.client.user)) {
+    return absl::PermissionDeniedError(
+        "without authentication, only the user of the node may call; for other users or a proxy, "
+        "set http.token_file or http.allow_anonymous");
   }
+  if (request.host == own_host_) return absl::OkStatus();
   if (!NamesThisMachine(request.host)) {
     return absl::PermissionDeniedError(
         "without authentication, the header Host must name localhost or 127.0.0.1; behind a "

@@ -4,6 +4,8 @@
 #ifndef QUERN_HTTP_SRC_SERVICE_GATEKEEPER_H_
 #define QUERN_HTTP_SRC_SERVICE_GATEKEEPER_H_
 
+#include <unistd.h>
+
 #include <string>
 #include <vector>
 
@@ -26,6 +28,8 @@ class Gatekeeper {
 
   // Returns true if the options say who may use a port beyond this machine.
   bool has_policy() const;
+  // Returns true if requests prove their caller by a secret, such as a token, a cookie or a password.
+  bool takes_secrets() const;
 
   // Returns the name of the token or certificate, which may be empty. `route` is null if there is none.
   //   UNAUTHENTICATED    The token or certificate is missing or wrong.
@@ -47,6 +51,7 @@ class Gatekeeper {
   remoting::Reloaded<remoting::BearerTokens> tokens_;
   bool has_lost_tokens_ = false;
   Time next_refresh_ = Time::min();
+  const uid_t own_user_ = ::geteuid();  // saves a system call per request
   std::vector<std::string> origins_;
   std::string own_host_;  // the last header Host that has named this machine
 };

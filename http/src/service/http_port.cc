@@ -114,7 +114,8 @@ Status HttpPort::Impl::Start() {
   const admin::Options listener{.listen = options_.listen,
                                 .certificate_file = options_.certificate_file,
                                 .private_key_file = options_.private_key_file,
-                                .ca_file = options_.ca_file};
+                                .ca_file = options_.ca_file,
+                                .proxies = options_.proxies};
   if (Status valid = CheckHttpOptions(options_, listener); !valid.ok()) return valid;
   StatusOr<admin::ExposedApi> api = admin::ExposedApi::Of(options_.expose);
   if (!api.ok()) return api.status();
@@ -167,6 +168,12 @@ Status HttpPort::Impl::Prepare() {
         "http.listen: other machines can reach " + options_.listen +
         ", and nothing authenticates them: set http.token_file or http.ca_file, give the program a "
         "hook in http.authenticate, or set http.allow_anonymous");
+  }
+  if (server_->is_on_network() && routes_.front().gatekeeper().takes_secrets() &&
+      options_.certificate_file.empty() && options_.proxies.empty()) {
+    return absl::FailedPreconditionError("http.listen: tokens and logins would reach " +
+                                         options_.listen +
+                                         " in clear text: " + admin::AdviceOnClearText("http"));
   }
   for (size_t pattern = 0; pattern < api_.topics().size(); ++pattern) {
     auto feed = admin::TopicFeed::Start({system_.topics(), *budgets_, streams}, api_, pattern);

@@ -24,12 +24,14 @@ struct HttpClient {
 
   Listener listener = Listener::kNetwork;
   std::string address{};           // "10.0.0.7:51234", or "user 1000" on a Unix socket
-  std::optional<uint32_t> user{};  // on a Unix socket
+  std::optional<uint32_t> user{};  // unless the listener is open to the network
   bool has_certificate = false;    // that is trusted now
   std::string subject{};           // of that certificate, in RFC 2253
   std::string common_name{};       // likewise, in UTF-8
   uint16_t holder = 0;             // its host, for a Budget
   size_t loop = 0;                 // the thread of the server that has its connection
+  // Its requests may have secrets: they come by TLS, from this machine, or from a named proxy.
+  bool is_confidential = false;
 };
 
 struct HttpRequest {
@@ -105,7 +107,8 @@ struct HttpServerOptions {
   HttpResponse (*refusal)(unsigned status, const std::string& why) = nullptr;
   std::function<void(unsigned status)> on_response = nullptr;  // is called for each request
   size_t threads = 1;
-  bool needs_host = false;  // refuses HTTP/1.1 without that header (RFC 9112, 3.2)
+  bool needs_host = false;        // refuses HTTP/1.1 without that header (RFC 9112, 3.2)
+  bool has_optional_tls = false;  // a listener with a certificate also takes plain connections
 };
 
 // May be called on any thread, once, and not after the server has been destroyed.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/strings/ascii.h>
+
 #include "base/text.h"
 #include "quern/remoting/internal/address.h"
 
@@ -37,6 +39,13 @@ unsigned HttpStatusOf(absl::StatusCode code) {
   const auto* const found =
       std::ranges::find(kStatuses, code, [](const auto& row) { return row.first; });
   return found == std::end(kStatuses) ? 500 : found->second;
+}
+
+std::string AdviceOnClearText(const std::string& prefix) {
+  const std::string variable = "QUERN_" + absl::AsciiStrToUpper(prefix);
+  return "set " + variable + "_CERTIFICATE_FILE and " + variable +
+         "_PRIVATE_KEY_FILE and use https://, or name the proxy that ends TLS in " + variable +
+         "_PROXIES";
 }
 
 Status CheckTlsFiles(const std::string& prefix, const Options& options) {

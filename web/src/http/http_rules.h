@@ -22,6 +22,9 @@ unsigned HttpStatusOf(absl::StatusCode code);
 // Returns INVALID_ARGUMENT if a certificate or its key is missing. `prefix` is that of the options.
 Status CheckTlsFiles(const std::string& prefix, const Options& options);
 
+// Returns the settings that keep the secrets of the port "admin" or "http" off the network.
+std::string AdviceOnClearText(const std::string& prefix);
+
 }  // namespace quern::admin
 
 #endif  // QUERN_WEB_SRC_HTTP_HTTP_RULES_H_

@@ -93,7 +93,7 @@ class HttpServer::Impl {
     return std::ranges::count(listeners_, HttpClient::Listener::kNetwork, &Listener::kind) != 0;
   }
 
-  StatusOr<std::string> Listen(const std::string& text, StreamMaker make_stream) {
+  StatusOr<std::string> Listen(const std::string& text, StreamMaker make_stream, Proxies proxies) {
     using enum HttpClient::Listener;
     const StatusOr<remoting::Address> parsed = remoting::Address::Parse(text);
     if (!parsed.ok()) return parsed.status();
@@ -114,16 +114,16 @@ class HttpServer::Impl {
         address->IsUnix()    ? kSocketFile
         : address->IsLocal() ? kLoopback
                              : kNetwork,
-        std::move(make_stream));
+        std::move(make_stream), std::move(proxies));
     return bound;
   }
 
-  void Add(Fd fd, HttpClient::Listener kind, StreamMaker make_stream) {
+  void Add(Fd fd, HttpClient::Listener kind, StreamMaker make_stream, Proxies proxies = {}) {
     std::vector<asio::io_context*> loops;
     for (AsioLoop& loop : loops_) loops.push_back(&loop.io());
     listeners_.push_back(std::make_unique<Listener>(std::move(loops), std::move(fd), kind,
                                                     std::move(make_stream), options_, handler_,
-                                                    logger_));
+                                                    logger_, std::move(proxies)));
   }
 
   void Start() {
@@ -201,9 +201,11 @@ StatusOr<std::string> HttpServer::Listen(const Options& options) {
                                       ? StreamMaker()
                                       : TlsStreams(options, impl_->options(), impl_->logger());
   if (!streams.ok()) return streams.status();
+  StatusOr<Proxies> proxies = Proxies::Parse(impl_->options().prefix + ".proxies", options.proxies);
+  if (!proxies.ok()) return proxies.status();
   StatusOr<std::string> bound;
   try {
-    bound = impl_->Listen(options.listen, *std::move(streams));
+    bound = impl_->Listen(options.listen, *std::move(streams), *std::move(proxies));
   } catch (
       const boost::system::system_error& error) {  // Asio has got no descriptor for its own use
     bound = absl::UnavailableError(error.what());

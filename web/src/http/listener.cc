@@ -44,11 +44,53 @@ class PlainStream final : public SocketStream {
   Socket socket_;
 };
 
+// A stream that is plain or encrypted, as its first byte says. TLS begins with a record of the type
+// handshake (RFC 8446, 5.1), and a request with a letter.
+class EitherStream final : public SocketStream {
+ public:
+  EitherStream(Socket socket, StreamMaker make_tls)
+      : socket_(std::move(socket)), make_tls_(std::move(make_tls)) {}
+
+  void ReadSome(std::span<char> buffer, Done done) override {
+    if (chosen_ != nullptr) return chosen_->ReadSome(buffer, std::move(done));
+    socket_.async_receive(
+        asio::buffer(buffer.data(), 1), Socket::message_peek,
+        [this, buffer, done = std::move(done)](const error_code& error, size_t) mutable {
+          constexpr char kHandshake = 22;
+          if (error || !socket_.is_open()) return done(0);
+          if (buffer[0] == kHandshake) chosen_ = make_tls_(std::move(socket_));
+          Chosen().ReadSome(buffer, std::move(done));
+        });
+  }
+  void Write(std::string_view bytes, Done done) override { Chosen().Write(bytes, std::move(done)); }
+  size_t WriteNow(std::string_view bytes) override { return Chosen().WriteNow(bytes); }
+  void Finish(std::function<void()> done) override { Chosen().Finish(std::move(done)); }
+  Socket& lowest_layer() override { return chosen_ == nullptr ? socket_ : chosen_->lowest_layer(); }
+  void Describe(HttpClient& client) override { Chosen().Describe(client); }
+
+ private:
+  SocketStream& Chosen() {
+    if (chosen_ == nullptr) chosen_ = std::make_unique<PlainStream>(std::move(socket_));
+    return *chosen_;
+  }
+
+  Socket socket_;
+  const StreamMaker make_tls_;
+  std::unique_ptr<SocketStream> chosen_;
+};
+
+std::unique_ptr<SocketStream> NewStream(Socket socket, const StreamMaker& make_tls,
+                                        const HttpServerOptions& options) {
+  if (make_tls == nullptr) return std::make_unique<PlainStream>(std::move(socket));
+  if (!options.has_optional_tls) return make_tls(std::move(socket));
+  return std::make_unique<EitherStream>(std::move(socket), make_tls);
+}
+
 }  // namespace
 
 Listener::Listener(std::vector<asio::io_context*> loops, Fd fd, HttpClient::Listener kind,
                    StreamMaker make_stream, const HttpServerOptions& options,
-                   const HttpHandler& handler, Logger& logger)
+                   const HttpHandler& handler, Logger& logger, Proxies proxies)
     : loops_(std::move(loops)),
       protocol_(remoting::LocalAddress(fd.get()).storage.ss_family, 0),
       socket_(*loops_.front(), protocol_, fd.release()),
@@ -56,6 +98,7 @@ Listener::Listener(std::vector<asio::io_context*> loops, Fd fd, HttpClient::List
       kind_(kind),
       make_stream_(std::move(make_stream)),
       logger_(logger),
+      proxies_(std::move(proxies)),
       connections_max_(options.connections_max) {
   for (asio::io_context* loop : loops_) {
     const asio::steady_timer opens_descriptors(*loop);  // Asio would throw later if it got none
@@ -130,8 +173,7 @@ void Listener::Serve(Fd fd, size_t loop) {
   socket.assign(protocol_, fd.get(), error);
   if (error) return;
   remoting::SetNoDelay(fd.release());
-  StartConnection(make_stream_ != nullptr ? make_stream_(std::move(socket))
-                                          : std::make_unique<PlainStream>(std::move(socket)),
+  StartConnection(NewStream(std::move(socket), make_stream_, connections_[loop]->options()),
                   std::move(client), connections_[loop]);
 }
 
@@ -149,13 +191,15 @@ void Listener::LogFailure(int error) {
                {"descriptors_max", remoting::DescriptorsMax()}});
 }
 
-HttpClient Listener::Describe(int fd) const {
-  if (protocol_.family() != AF_UNIX) return {kind_, remoting::PeerAddressOf(fd).ToString()};
-  ucred peer{};
-  socklen_t bytes = sizeof peer;
-  if (::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &bytes) != 0)
-    return {kind_, "an unknown user"};
-  return {kind_, "user " + std::to_string(peer.uid), peer.uid};
+HttpClient Listener::Describe(int fd) {
+  HttpClient client{.listener = kind_};
+  if (kind_ != HttpClient::Listener::kNetwork) client.user = users_.OfClient(fd);
+  const remoting::SocketAddress peer = remoting::PeerAddressOf(fd);
+  client.is_confidential = peer.IsLocal() || proxies_.Contains(peer);
+  client.address = protocol_.family() != AF_UNIX ? peer.ToString()
+                   : client.user.has_value()     ? "user " + std::to_string(*client.user)
+                                                 : "an unknown user";
+  return client;
 }
 
 }  // namespace quern::admin

@@ -12,7 +12,9 @@
 #include <boost/asio/steady_timer.hpp>
 
 #include "http/connection_set.h"
+#include "http/proxies.h"
 #include "http/socket_stream.h"
+#include "quern/remoting/internal/peer_users.h"
 #include "quern/remoting/internal/socket.h"
 
 namespace quern::admin {
@@ -22,7 +24,7 @@ class Listener {
   // All references, and the contexts, must outlive it. A null `make_stream` makes plain streams.
   Listener(std::vector<boost::asio::io_context*> loops, remoting::Fd fd, HttpClient::Listener kind,
            StreamMaker make_stream, const HttpServerOptions& options, const HttpHandler& handler,
-           Logger& logger);
+           Logger& logger, Proxies proxies = {});
 
   HttpClient::Listener kind() const { return kind_; }
   // The result is for the thread `loop` only.
@@ -40,7 +42,7 @@ class Listener {
   void HandOver(remoting::Fd fd, size_t loop, size_t tries);
   void Serve(remoting::Fd fd, size_t loop);
   void LogFailure(int error);
-  HttpClient Describe(int fd) const;
+  HttpClient Describe(int fd);
 
   const std::vector<boost::asio::io_context*> loops_;
   const boost::asio::generic::stream_protocol protocol_;
@@ -50,6 +52,8 @@ class Listener {
   const StreamMaker make_stream_;
   std::vector<std::shared_ptr<ConnectionSet>> connections_;  // they outlive the listener
   Logger& logger_;
+  const Proxies proxies_;
+  remoting::PeerUsers users_;
   const size_t connections_max_;
   const std::shared_ptr<std::atomic<size_t>> open_ = std::make_shared<std::atomic<size_t>>(0);
   size_t accepted_ = 0;

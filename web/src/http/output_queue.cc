@@ -4,6 +4,7 @@
 #include <ctime>
 #include <utility>
 
+#include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
 #include <absl/time/time.h>
 #include <boost/beast/http/status.hpp>
@@ -44,8 +45,13 @@ void OutputQueue::AddResponse(HttpResponse& response, bool keeps_alive, bool is_
     absl::StrAppend(&own_, "Content-Type: ", type.empty() ? "text/plain; charset=utf-8" : type,
                     "\r\n");
   }
-  for (const auto& [name, value] : response.headers)
+  bool has_cache_control = false;
+  for (const auto& [name, value] : response.headers) {
     absl::StrAppend(&own_, name, ": ", value, "\r\n");
+    has_cache_control |= absl::EqualsIgnoreCase(name, "cache-control");
+  }
+  // A shared cache could otherwise give the reply to one user's cookie to another (RFC 9111, 3 and 4.2.2).
+  if (!has_cache_control) own_ += "Cache-Control: no-store\r\n";
   if (!keeps_alive) own_ += "Connection: close\r\n";
   if (has_body && response.on_stream == nullptr)
     absl::StrAppend(&own_, "Content-Length: ", response.body.size(), "\r\n");

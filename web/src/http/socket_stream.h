@@ -40,7 +40,7 @@ class SocketStream {
   // Ends the encryption, if there is any, and calls `done`. Only lowest_layer() may be used afterwards.
   virtual void Finish(std::function<void()> done) { done(); }
   virtual Socket& lowest_layer() = 0;
-  // Brings the facts about the certificate of the client up to date.
+  // Brings the facts about the encryption and the certificate of the client up to date.
   virtual void Describe(HttpClient& /*client*/) {}
 };
 

@@ -122,6 +122,7 @@ class TlsStream final : public SocketStream {
   // With verify_peer, a certificate that does not verify has ended the handshake (SSL_CTX_set_verify). Since
   // then it may have expired, or lost its authority.
   void Describe(HttpClient& client) override {
+    client.is_confidential = true;
     const X509* const certificate = SSL_get0_peer_certificate(stream_.native_handle());
     if (certificate == nullptr || SystemClock().Now() < next_check_) return;
     const bool is_first =

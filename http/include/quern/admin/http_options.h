@@ -56,8 +56,9 @@ struct HttpCall {
 };
 
 struct HttpOptions {
-  // A HOST:PORT or unix:/PATH; empty: none. Without a host it is 127.0.0.1. Beyond this machine the port
-  // needs `token_file`, `ca_file`, `authenticate` or `allow_anonymous`.
+  // A HOST:PORT or unix:/PATH; empty: none. Without a host it is 127.0.0.1. For other users and other
+  // machines the port needs `token_file`, `ca_file`, `authenticate` or `allow_anonymous`. Beyond this
+  // machine, tokens and the hook also need `certificate_file` or `proxies`.
   std::string listen = {};
   std::vector<Exposed> expose = {};  // no variable
 
@@ -96,6 +97,9 @@ struct HttpOptions {
   // Leaves a request without a known token or certificate to `authenticate`, which sees no caller then. So users
   // can log in on a port on which services have named tokens. No variable.
   bool authenticate_without_token = false;
+  // The proxies that end TLS for this port, as IP addresses or networks such as "10.0.0.0/24". No other
+  // machine can show a token or log in without TLS.
+  std::vector<std::string> proxies = {};
 };
 
 }  // namespace quern
