@@ -1,5 +1,5 @@
 # Every program below this folder runs with QUERN_DCHECK on, and may include private headers that use the support library.
-add_library(quern_checks_on OBJECT checks_on.cc)
+add_library(quern_checks_on OBJECT checks_on.cc old_nats_servers.cc)
 target_include_directories(quern_checks_on PRIVATE ${PROJECT_SOURCE_DIR}/runtime/include)
 set(QUERN_PROGRAM_DEPS quern_checks_on quern::support)
 

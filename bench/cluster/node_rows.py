@@ -44,7 +44,7 @@ class Nodes:
         self.all = []
         for number in range(1, count + 1):
             self.all.append(stage.start(f"n{number}", ["env", "QUERN_CLUSTER=bench", f"QUERN_CONTROL_PLANE={broker.url()}", "QUERN_LOG=error",
-                                                       f"QUERN_NODE=n{number}", os.fspath(programs.target_node)]))
+                                                       "QUERN_ALLOW_OLD_NATS_SERVER=yes", f"QUERN_NODE=n{number}", os.fspath(programs.target_node)]))
             self.all[-1].wait_for("joined", PATIENCE, STARTS)
         for node in self.all:
             run(node, f"members {count}")

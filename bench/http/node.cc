@@ -82,6 +82,7 @@ quern::StatusOr<quern::HttpReply> RunSteps(const quern::HttpCall& call, quern::C
 int main() {
   quern::ClusterNodeOptions options;
   options.cluster = "http-bench";
+  options.allow_memory_store = true;
   options.kinds = {quern::KindOf<bench::Echo>(),
                    quern::KindOf<bench::Counter>({.keep_replies = std::chrono::hours(24)}),
                    quern::WorkflowKind<bench::Steps>(), quern::SchedulesKind()};

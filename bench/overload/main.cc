@@ -177,6 +177,7 @@ int Run(const std::vector<std::string>& words) {
   options.cluster = "overload";
   options.log = LogLevel::kError;
   options.read_environment = false;
+  options.allow_old_nats_server = options.allow_unsynced_database = true;
   options.control_plane = database ? nats->url() : "nats://" + link.address();
   if (database) options.state_store = database->url(link.address());
 

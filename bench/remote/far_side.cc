@@ -102,7 +102,8 @@ ClusterNodeOptions NodeOptionsOf(const std::string& name, const std::string& nat
                              .node = name,
                              .log = LogLevel::kError,
                              .system = SystemOf(workers),
-                             .read_environment = false};
+                             .read_environment = false,
+                             .allow_old_nats_server = true};
   if (!nats.empty()) options.control_plane = nats;
   return options;
 }

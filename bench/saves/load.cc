@@ -93,6 +93,7 @@ ClusterNodeOptions NodeOptions(const std::string& cluster) {
   options.kinds = {KindOf<Saver>({}, false), KindOf<Saver>({.kind = "held"}, true)};
   options.log = LogLevel::kError;
   options.read_environment = false;
+  options.allow_old_nats_server = true;
   return options;
 }
 

@@ -21,6 +21,7 @@ Nodes::Nodes(const Trial& trial, ClusterNodeOptions options) {
   options.cluster = "service";
   options.log = LogLevel::kError;
   options.read_environment = false;
+  options.allow_old_nats_server = true;
   if (!options.http.expose.empty()) options.http.listen = "127.0.0.1:0";
   options.http.timeout = kCallTimeout;
   trial.database->Configure(options);

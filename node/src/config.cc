@@ -63,9 +63,11 @@ StatusOr<Configuration> TryConfigure(int argc, const char* const* argv, ClusterN
   const StatusOr<internal::ParsedFlags> flags =
       internal::ParseFlags(words, command_line, table.rows());
   if (!flags.ok()) return flags.status();
-  Status valid = internal::ApplyLayers(
-      {.environment = read.options.read_environment ? environ : nullptr, .flags = flags->settings},
-      read.options);
+  Status valid =
+      internal::ApplyLayers({.environment = read.options.read_environment ? environ : nullptr,
+                             .flags = flags->settings,
+                             .has_command_line = true},
+                            read.options);
   if (valid.ok()) valid = internal::CheckEachValue(read.options);
   if (!valid.ok()) return valid;
   if (flags->print_config) read.output = internal::ToToml(read.options);

@@ -29,8 +29,9 @@ quern::Status ChargeOnce(quern::ClusterNode& node, std::string_view customer,
 
 int main(int argc, char** argv) {
   std::vector<std::string> words;
-  quern::ClusterNodeOptions options = quern::Configure(
-      argc, argv, {.cluster = "shop", .control_plane = "local"}, {.arguments = &words});
+  quern::ClusterNodeOptions options{.cluster = "shop", .control_plane = "local"};
+  options.allow_old_nats_server = true;  // such as Debian's; not for data that matters
+  options = quern::Configure(argc, argv, options, {.arguments = &words});
   const bool is_till = words.size() == 2;
   if (!words.empty() && !is_till) {
     std::cerr << "usage: shop_node [CUSTOMER RECEIPT]\n";

@@ -23,7 +23,7 @@ class Node(processes.Process):
     """`variables` are settings, such as http_listen="127.0.0.1:8080", data=FOLDER or control_plane=URL."""
 
     def __init__(self, name, hook=False, **variables):
-        settings = {"node": name, "cluster": f"http-test-{os.getpid()}", "workers": 2, "allow_old_nats_server": "yes", **variables}
+        settings = {"node": name, "cluster": f"http-test-{os.getpid()}", "workers": 2, "allow_memory_store": "yes", **variables}
         assignments = [f"QUERN_{key.upper()}={value}" for key, value in settings.items()]
         super().__init__(name, ["env", *assignments, os.environ["HTTP_NODE"], *(["hook" if hook is True else hook] if hook else [])])
         self.address = self.admin_address = ""

@@ -65,7 +65,7 @@ int main(int argc, char** argv) {
   int tells = 1;
   bool watches = false;
   quern::ClusterNodeOptions options = quern::Configure(
-      argc, argv, {.cluster = "stops"},
+      argc, argv, {.cluster = "stops", .allow_memory_store = true},
       {.flags = {{"grain", &grain, "answers, works, naps, sleeps, blocks or sends"},
                  {"tells", &tells, "How often the grain is told so"},
                  {"hook", &hook, "asks, fails or blocks"},

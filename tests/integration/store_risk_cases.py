@@ -184,11 +184,15 @@ def replicas_are_raised(stage: Stage) -> None:
 
 @case(quick=True)
 def old_server_is_reported(stage: Stage) -> None:
-    """A nats-server that can lose writes gets a log line and a warning of `quern check`, unless it is allowed"""
+    """A nats-server that can lose writes is refused, and that of `local` is reported, unless it is allowed"""
     is_old = server_version(stage) < [2, 15, 2]
     broker = stage.broker()
     broker.start()
-    for name, url, allowed in (("own", broker.url(), False), ("local", "local", False), ("allowed", broker.url(), True)):
+    own = WholeCluster(stage, broker.url()).launch("own", "QUERN_ALLOW_OLD_NATS_SERVER=no")
+    line = own.wait_for(("refused ", "joined"), PATIENCE, "a start ends")
+    expect("only an old server is refused", ("QUERN_ALLOW_OLD_NATS_SERVER=yes" in line) == is_old, line)
+    own.end()
+    for name, url, allowed in (("local", "local", False), ("allowed", broker.url(), True)):
         node = WatchedNode(WholeCluster(stage, url), name, f"QUERN_ALLOW_OLD_NATS_SERVER={allowed}")
         warns = (bool(node.process.said("can lose acknowledged writes")), node.advice("old_nats_server") is not None)
         node.process.end()

@@ -54,7 +54,7 @@ def try_cluster(machines: Machines, program: str, quern: str, folder: pathlib.Pa
     nats.wait_for("Server is ready", PATIENCE, "the nats-server starts")
 
     shared = {"QUERN_CONTROL_PLANE": f"tls://{EAST}:4222", "QUERN_CONTROL_PLANE_CA_FILE": f"{folder}/nats.pem",
-              "QUERN_CONTROL_PLANE_CREDENTIALS_FILE": f"{folder}/nats-login", "QUERN_LEASE": "5s"}
+              "QUERN_CONTROL_PLANE_CREDENTIALS_FILE": f"{folder}/nats-login", "QUERN_LEASE": "5s", "QUERN_ALLOW_OLD_NATS_SERVER": "yes"}
     key = {"QUERN_KEY_FILE": f"{folder}/shop.keys"}
     east = start(machines, "east", "east", [program], shared | key | {"QUERN_LISTEN": f"{EAST}:7000"})
     visit(east)

@@ -243,10 +243,14 @@ TEST_F(SeparateStoreTest, AnIdleNodeReportsThatItsDatabaseFailsAndThatItIsBack) 
   EXPECT_TRUE(becomes(0));
 }
 
-TEST_F(SeparateStoreTest, AServerThatDoesNotSyncIsReported) {
+TEST_F(SeparateStoreTest, AServerThatDoesNotSyncIsRefusedUnlessItIsAllowed) {
   Server server({"fsync=off"});
+  ClusterNodeOptions options = On("embedded", server->url());
 
-  const Node node = ClusterNode::Start(On("embedded", server->url())).value();
+  EXPECT_THAT(ClusterNode::Start(options).status().ToString(),
+              HasSubstr("QUERN_ALLOW_UNSYNCED_DATABASE=yes"));
+  options.allow_unsynced_database = true;
+  const Node node = ClusterNode::Start(options).value();
 
   EXPECT_EQ(node->system().Metrics().Value("quern_state_stores_without_sync"), 1);
 }

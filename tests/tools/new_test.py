@@ -33,7 +33,7 @@ class NewTest(CommandTest):
         self.assertIn("100% tests passed, 0 tests failed out of 1", self.shell("\n".join(steps), folder))
 
         project = folder / "my projects" / name
-        with subprocess.Popen([project / program], env=ENVIRONMENT | {"QUERN_ADMIN_WRITABLE": "yes"}, stdout=subprocess.PIPE,
+        with subprocess.Popen([project / program], cwd=project, env=ENVIRONMENT | {"QUERN_ADMIN_WRITABLE": "yes"}, stdout=subprocess.PIPE,
                               stderr=subprocess.DEVNULL, text=True) as node:
             try:
                 self.assertEqual(node.stdout.readline(), "Hello, world!\n")

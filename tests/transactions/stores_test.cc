@@ -61,6 +61,7 @@ class TransactionStoreTest : public ::testing::TestWithParam<std::string> {
         WorkflowKind<Payout>({}, [](int64_t, const std::string&) { return Status(); })};
     options_.log = LogLevel::kError;
     options_.read_environment = false;
+    options_.allow_old_nats_server = true;
     if (GetParam() == "Sqlite") options_.data = folder_.path();
     if (GetParam() == "Postgres") options_.state_store = postgres_.emplace()->url();
     if (GetParam() == "Etcd") options_.control_plane = etcd_.emplace().url();

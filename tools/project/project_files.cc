@@ -93,8 +93,9 @@ constexpr char kMain[] = R"file(#include <quern/cluster_node.h>
 
 int main(int argc, char** argv) {
   // A file, QUERN_* variables and flags override these options; --help lists them.
-  auto node = quern::ClusterNode::Start(
-      quern::Configure(argc, argv, {.cluster = "@NAME@", .kinds = {quern::KindOf<Greeter>()}}));
+  auto node = quern::ClusterNode::Start(quern::Configure(
+      argc, argv,
+      {.cluster = "@NAME@", .data = "@NAME@-data", .kinds = {quern::KindOf<Greeter>()}}));
   if (!node.ok()) {
     std::cerr << node.status().message() << "\n";
     return 1;
@@ -127,7 +128,7 @@ TEST(GreeterTest, KeepsItsCountWhenItsNodeCrashes) {
 
 constexpr char kReadme[] = R"file(# @NAME@
 
-A node of a Quern cluster with one kind of grain, which is in `greeter.h`.
+A node of a Quern cluster with one kind of grain, which is in `greeter.h`. It keeps their state in the folder `@NAME@-data`.
 
 ```sh
 cmake --preset dev    # add -DCMAKE_PREFIX_PATH=FOLDER if Quern is installed in an unusual place
@@ -191,7 +192,7 @@ std::vector<ProjectFile> ProjectFiles(const std::string& project) {
                     {"greeter_test.cc", kTest},
                     {"main.cc", kMain},
                     {"README.md", kReadme},
-                    {".gitignore", "/build/\n"}},
+                    {".gitignore", "/build/\n/@NAME@-data/\n"}},
                    project, "greeter_test.cc");
 }
 

@@ -21,7 +21,8 @@ inline constexpr StoreRisk kStoreRisks[] = {
                "arguments, unless its variables are set for this command: quern replicas"},
     {.gauge = "quern_cluster_planes_on_old_servers",
      .id = "old_nats_server",
-     .text = "when it started, a nats-server was older than 2.15.2, and so can lose acknowledged "
+     .text = "when it started, the local nats-server was older than 2.15.2, and so can lose "
+             "acknowledged "
              "writes in a power failure",
      .advice = "The log of the node names the server. Upgrade it and then restart the node, or "
                "accept the risk with QUERN_ALLOW_OLD_NATS_SERVER=yes."},

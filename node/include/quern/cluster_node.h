@@ -112,7 +112,7 @@ struct ClusterNodeOptions {
   std::string cluster = {};
   std::string control_plane = "embedded";
   // A folder for persistent data, created if missing. `embedded` keeps grain state there, in
-  // SQLite; without a folder it keeps it in memory. `local` and members:// store the data of their
+  // SQLite; without one see `allow_memory_store`. `local` and members:// store the data of their
   // nats-server there. With nats:// and etcd://, grain state is in those servers. In a cluster the folder
   // also has small files, by which a node notices an emptied or foreign store, and proves that its
   // predecessor in another container has ended.
@@ -132,7 +132,7 @@ struct ClusterNodeOptions {
   std::string advertise = {};
   std::vector<std::string> roles = {};  // QUERN_ROLES=web,cron
 
-  // Nodes beyond this machine need the cluster's key or certificates, or `insecure`
+  // Nodes of other users or machines need the cluster's key or certificates, or `insecure`
   // (quern/remoting/security.h). All are paths of files.
   std::string key_file = {};          // as `quern keys` writes it
   std::string certificate_file = {};  // PEM, as `quern certificates` writes them
@@ -266,7 +266,8 @@ struct ClusterNodeOptions {
   // of the lease. QUERN_TRUST_CONNECTION_RESETS=yes
   bool trust_connection_resets = false;
 
-  // Ends the warning of a nats-server that can lose acknowledged writes in a power failure.
+  // Starts on a nats-server before 2.15.2, which can lose acknowledged writes in a power failure. `local` does
+  // so without this, with a warning.
   bool allow_old_nats_server = false;
 
   // The ids that the stores must have, as a node logs them; empty: any. An empty or foreign store then
@@ -308,6 +309,12 @@ struct ClusterNodeOptions {
   // save from any other site takes a further round trip. Empty: any whose name does not end in "witness".
   std::vector<std::string> global_leaders = {};
   std::vector<std::string> region_leaders = {};
+
+  // Lets a service keep state and durable queues in memory, where `embedded` has no `data`. Otherwise its saves
+  // fail. A service has Configure(), a file of settings, systemd, or an HTTP port other than 127.0.0.1:0.
+  bool allow_memory_store = false;
+  // Starts on a PostgreSQL with fsync off, which can lose acknowledged saves in a power failure.
+  bool allow_unsynced_database = false;
 };
 
 class ClusterNode {
@@ -321,7 +328,8 @@ class ClusterNode {
   //   UNAVAILABLE          The control plane does not answer, or the listen address is taken.
   //   ALREADY_EXISTS       A live node has that name, or another process uses the data folder.
   //   FAILED_PRECONDITION  An address beyond this machine needs a key, this node and another one
-  //                        cannot reach each other, or the data belong to another program.
+  //                        cannot reach each other, the data belong to another program, or a store
+  //                        does not sync its writes.
   //   DEADLINE_EXCEEDED    join_timeout has passed.
   static StatusOr<std::unique_ptr<ClusterNode>> Start(ClusterNodeOptions options);
 

@@ -49,7 +49,8 @@ struct CommandLine {
 // Returns `defaults` with the file, the variables and the flags applied. The program may change the result
 // further; ClusterNode::Start() reads neither the file nor the environment again. After --help and
 // --print-config, it writes to standard output and ends the process with status 0. After an error, it
-// writes to standard error and ends the process with status 2.
+// writes to standard error and ends the process with status 2. The node counts as a service, which
+// saves into memory only with ClusterNodeOptions::allow_memory_store.
 ClusterNodeOptions Configure(int argc, const char* const* argv, ClusterNodeOptions defaults = {},
                              const CommandLine& command_line = {});
 

@@ -3,10 +3,15 @@
 #include <filesystem>
 #include <utility>
 
+#include "options/environment.h"
+#include "quern/support/private_files.h"
+
 namespace quern::internal {
 
 StatusOr<std::unique_ptr<ControlPlaneSource>> OpenControlPlane(
     const ControlPlaneUrl& url, ControlPlaneSource::Options options) {
+  if (const Status closed = support::ProtectDataFolder(options.data); !closed.ok())
+    return Status(closed.code(), OptionName("data") + ": " + std::string(closed.message()));
   switch (url.kind) {
     case ControlPlaneUrl::Kind::kEmbedded:
       return OpenEmbedded(std::move(options));

@@ -53,9 +53,11 @@ class ControlPlaneSource {
     std::string key_file = {};
     bool insecure = false;
     std::string listen = {};
-    bool recovers = false;         // what the store has lost is created again
-    NodeGuards* guards = nullptr;  // required for States()
-    std::string region = {};       // for the store of a region
+    bool recovers = false;           // what the store has lost is created again
+    NodeGuards* guards = nullptr;    // required for States()
+    std::string region = {};         // for the store of a region
+    bool allows_old_server = false;  // one that can lose acknowledged writes
+    bool allows_memory = true;       // for acknowledged saves and durable queues
 
     // Returns the namespace of its records.
     std::string Place() const {
@@ -105,8 +107,8 @@ class ControlPlaneSource {
   // Returns the arguments of `quern replicas` that name this control plane, without credentials.
   virtual std::string ReplicasArguments() const { return {}; }
 
-  // Returns "nats-server VERSION at ADDRESS" for a server that is known to lose acknowledged writes, or
-  // "". Blocks the thread.
+  // Returns "nats-server VERSION at ADDRESS" for a server of `local` that is known to lose acknowledged
+  // writes, or "". Other sources refuse such a server. Blocks the thread.
   virtual std::string FindOldServer() const { return {}; }
 
   // Returns true if other nodes depend on a server that ends with this object.
@@ -122,7 +124,7 @@ class ControlPlaneSource {
   virtual std::string ToString() const = 0;
 };
 
-// Opens the control plane at `url`. Blocks the thread.
+// Closes the data folder to other users, and opens the control plane at `url`. Blocks the thread.
 StatusOr<std::unique_ptr<ControlPlaneSource>> OpenControlPlane(const ControlPlaneUrl& url,
                                                                ControlPlaneSource::Options options);
 

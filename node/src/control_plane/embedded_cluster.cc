@@ -10,6 +10,9 @@
 #include "quern/channel/memory_durable_store.h"
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster/store_incarnation.h"
+#include "quern/runtime/internal/named_kind.h"
+#include "quern/runtime/internal/state_row.h"
+#include "quern/runtime/internal/store_audit.h"
 #include "quern/runtime/memory_state_catalog.h"
 #include "quern/runtime/random.h"
 
@@ -40,6 +43,17 @@ StatusOr<T> Await(const std::function<void(std::function<void(StatusOr<T>)>)>& s
   return answer;
 }
 
+// Quern's notes about kinds, named actors and eager grains promise nothing beyond this process.
+Status RefuseSaveInMemory(const GrainId& id) {
+  const bool is_note = id.kind == kStoreKind || id.key.starts_with(kImpossibleKeyPrefix) ||
+                       id.kind.starts_with(kNamedKindPrefix) ||
+                       id.kind.starts_with(kEagerNotePrefix);
+  if (is_note) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "this service would keep the state only in memory: name a folder in " + OptionName("data") +
+      ", or accept its loss at each exit with " + OptionName("allow_memory_store"));
+}
+
 class EmbeddedSource : public ControlPlaneSource {
  public:
   EmbeddedSource(Options options, std::shared_ptr<EmbeddedCluster> cluster)
@@ -52,7 +66,7 @@ class EmbeddedSource : public ControlPlaneSource {
   StateCatalog* Catalog() const override { return cluster_->Catalog(); }
   bool IsDurable() const override { return cluster_->Queues() == nullptr; }
   StatusOr<std::shared_ptr<DurableStore>> Queues() override {
-    DurableStore* const store = cluster_->Queues();
+    DurableStore* const store = options_.allows_memory ? cluster_->Queues() : nullptr;
     return store == nullptr ? nullptr : std::shared_ptr<DurableStore>(cluster_, store);
   }
   std::string ToString() const override { return "embedded"; }
@@ -108,6 +122,12 @@ StatusOr<StateStore*> EmbeddedCluster::States(const ControlPlaneSource::Options&
                                          " of this process keeps its state " +
                                          (data_.empty() ? "in memory" : "in " + data_) +
                                          " already: give all its nodes one folder");
+  }
+  if (options.data.empty() && !options.allows_memory) {
+    options.logger->Log(LogLevel::kInfo, "this service has no data folder, so it refuses saves",
+                        {{"option", OptionName("data")}});
+    states_ = std::make_unique<MemoryStateCatalog>(RefuseSaveInMemory);
+    return &states_->store();
   }
   if (options.data.empty()) {
     options.logger->Log(LogLevel::kInfo,

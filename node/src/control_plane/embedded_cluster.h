@@ -32,8 +32,8 @@ class EmbeddedCluster {
 
   std::unique_ptr<cluster::ControlPlane> Connect(const std::string& node);
 
-  // Returns the state store: SQLite in the folder `data`, or memory if that is empty. The first
-  // node decides. Blocks the thread.
+  // Returns the state store: SQLite in the folder `data`, or memory if that is empty, which refuses
+  // saves unless the options allow it. The first node decides. Blocks the thread.
   StatusOr<StateStore*> States(const ControlPlaneSource::Options& options);
 
   // Returns the catalog of that store; null before States().

@@ -12,8 +12,6 @@
 #include "options/option_errors.h"
 #include "quern/channel/jetstream_store.h"
 #include "quern/cluster/internal/existing_plane.h"
-#include "quern/cluster/internal/nats_servers.h"
-#include "quern/cluster/keys.h"
 #include "quern/cluster/nats_members.h"
 #include "quern/remoting/internal/address.h"
 
@@ -82,17 +80,6 @@ class MembersSource : public ControlPlaneSource {
                            .security = members_->security()});
   }
 
-  // Each node reports its own server, so that the last warning ends with a rolling upgrade.
-  std::string FindOldServer() const override {
-    if (!members_->has_server()) return {};
-    for (const auto& server : cluster::NatsServers::Survey(members_->url()).running) {
-      if (server.name == cluster::EscapeKeyToken(options_.node) && server.MayLoseWrites()) {
-        return "nats-server " + server.version + " at " + server.address;
-      }
-    }
-    return {};
-  }
-
   bool ServesOthers() const override { return members_->has_server(); }
   bool ServerIsDown() const override { return members_->has_server() && members_->pid() == 0; }
   Status CheckServerContact() const override { return members_->CheckContact(); }
@@ -148,7 +135,8 @@ StatusOr<std::unique_ptr<ControlPlaneSource>> OpenMembers(const std::string& lis
                                      .key_file = options.key_file,
                                      .insecure = options.insecure,
                                      .listen_host = WildcardOf(options.listen),
-                                     .logger = options.logger});
+                                     .logger = options.logger,
+                                     .allow_old_server = options.allows_old_server});
   if (!members.ok()) return WithOptionName(members.status(), options.option);
   return std::make_unique<MembersSource>(std::move(options), list, *std::move(members));
 }

@@ -30,6 +30,13 @@ constexpr Duration kFirstDistantTry = std::chrono::seconds(6);
 // A local server is known to run, so only a much longer silence deserves a warning.
 constexpr Duration kFirstLocalTry = std::chrono::seconds(10);
 
+std::string OldServerAmong(const cluster::NatsServers& servers) {
+  for (const auto& server : servers.running) {
+    if (server.MayLoseWrites()) return "nats-server " + server.version + " at " + server.address;
+  }
+  return {};
+}
+
 class NatsSource : public ControlPlaneSource {
  public:
   // `shown` is `url` without credentials. `server` is the local server that it refers to, or
@@ -58,6 +65,7 @@ class NatsSource : public ControlPlaneSource {
       plane = TryToConnect(options_.timeout - first_try);
     }
     if (!plane.ok()) return Explain(plane.status());
+    if (Status current = CheckVersions(); !current.ok()) return current;
     return *std::move(plane);
   }
 
@@ -75,10 +83,7 @@ class NatsSource : public ControlPlaneSource {
   }
 
   std::string FindOldServer() const override {
-    for (const auto& server : cluster::NatsServers::Survey(url_).running) {
-      if (server.MayLoseWrites()) return "nats-server " + server.version + " at " + server.address;
-    }
-    return {};
+    return server_ == nullptr ? "" : OldServerAmong(cluster::NatsServers::Survey(url_));
   }
 
   StatusOr<std::unique_ptr<cluster::ControlPlane>> Visit(const std::string& place) override {
@@ -107,6 +112,24 @@ class NatsSource : public ControlPlaneSource {
 
  private:
   bool spans_sites() const { return options_.option != "control_plane"; }
+
+  // `local` names the risk by itself. The greetings of distant or busy servers need a second, longer look.
+  Status CheckVersions() {
+    if (server_ != nullptr || options_.allows_old_server || has_current_servers_) return {};
+    cluster::NatsServers servers = cluster::NatsServers::Survey(url_);
+    if (servers.running.empty()) servers = cluster::NatsServers::Survey(url_, kFirstDistantTry);
+    if (servers.running.empty()) {
+      return absl::UnavailableError(OptionName(options_.option) + ": no server at " + shown_ +
+                                    " has told its version in time: start this node again");
+    }
+    const std::string old = OldServerAmong(servers);
+    has_current_servers_ = old.empty();
+    if (has_current_servers_) return {};
+    return absl::FailedPreconditionError(
+        OptionName(options_.option) + ": " + old +
+        " can lose acknowledged writes in a power failure: run 2.15.2 or later with "
+        "sync_interval: always, or accept that with QUERN_ALLOW_OLD_NATS_SERVER=yes");
+  }
 
   StatusOr<std::unique_ptr<NatsControlPlane>> TryToConnect(Duration timeout) {
     const auto on_replicas = [this](int replicas, bool too_few) {
@@ -151,6 +174,7 @@ class NatsSource : public ControlPlaneSource {
   const std::string url_;
   const std::string shown_;
   const std::unique_ptr<LocalNatsServer> server_;
+  bool has_current_servers_ = false;
   std::atomic<int> replicas_{0};  // as a connection has last read them
   std::atomic<bool> lacks_replicas_{false};
   // It is destroyed before the server.
@@ -195,7 +219,8 @@ StatusOr<std::unique_ptr<ControlPlaneSource>> OpenLocal(std::string folder,
   }
   options.files = {};  // they are for other servers
   const std::string url = (*server)->url();
-  return std::make_unique<NatsSource>(std::move(options), url, url, *std::move(server));
+  const std::string shown = "nats://127.0.0.1:" + std::to_string((*server)->port());
+  return std::make_unique<NatsSource>(std::move(options), url, shown, *std::move(server));
 }
 
 StatusOr<std::unique_ptr<ControlPlaneSource>> OpenNats(const std::string& url,

@@ -1,6 +1,11 @@
 #include "control_plane/source_options.h"
 
+#include <cstdlib>
 #include <string>
+
+#include "options/address_option.h"
+#include "options/origins.h"
+#include "quern/remoting/internal/address.h"
 
 namespace quern::internal {
 namespace {
@@ -19,6 +24,22 @@ void UseGlobalFiles(const ClusterNodeOptions& options, ControlPlaneFiles& files)
   if (!options.global_control_plane_credentials_file.empty() || url_has_credentials) {
     files.credentials = options.global_control_plane_credentials_file;
   }
+}
+
+// No client can be set up for a port that the kernel picks on loopback, so that serves a test or a tool.
+bool HasServicePort(const HttpOptions& http) {
+  if (http.listen.empty() || http.expose.empty()) return false;
+  const StatusOr<remoting::Address> address =
+      remoting::Address::Parse(CompleteAddress("", http.listen).value_or(""));
+  return !address.ok() || address->kind == remoting::Address::Kind::kUnix ||
+         !address->IsLoopback() || address->port != 0;
+}
+
+bool IsService(const ClusterNodeOptions& options) {
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): Quern sets no variable
+  const bool has_systemd = options.notify_systemd && std::getenv("NOTIFY_SOCKET") != nullptr;
+  return (options.origins != nullptr && options.origins->has_command_line) ||
+         !options.config_file.empty() || has_systemd || HasServicePort(options.http);
 }
 
 }  // namespace
@@ -42,7 +63,9 @@ ControlPlaneSource::Options SourceOptionsOf(const ClusterNodeOptions& options, L
           .insecure = options.insecure,
           .listen = options.listen,
           .recovers = options.recover_control_plane,
-          .guards = &guards};
+          .guards = &guards,
+          .allows_old_server = options.allow_old_nats_server,
+          .allows_memory = options.allow_memory_store || !IsService(options)};
 }
 
 ControlPlaneSource::Options GlobalSourceOptionsOf(const ClusterNodeOptions& options, Logger& logger,

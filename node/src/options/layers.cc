@@ -55,6 +55,7 @@ Status ApplyLayers(const Layers& layers, ClusterNodeOptions& options) {
     status = ApplyConfigFile(options.config_file, *bytes, options, origins, layers.knows_program);
     if (status.ok()) status = ApplyVariablesAndFlags(layers, options, origins);
   }
+  origins.has_command_line |= layers.has_command_line;
   options.origins = std::make_shared<const SettingOrigins>(std::move(origins));
   options.read_environment = false;
   return status;

@@ -14,7 +14,8 @@ namespace quern::internal {
 struct Layers {
   const char* const* environment = nullptr;  // as environ; null: none
   std::span<const SettingFlag> flags = {};
-  bool knows_program = true;  // false: the keys of a program's own settings are skipped
+  bool knows_program = true;      // false: the keys of a program's own settings are skipped
+  bool has_command_line = false;  // even if it has no flags
 };
 
 // Changes `options`, including `origins` and `read_environment`, so that a further call without layers

@@ -33,6 +33,7 @@ struct SettingOrigins {
   std::string file;                            // that has been applied
   std::vector<std::string> unknown_variables;  // begin with QUERN_ but have no meaning
   bool has_environment = false;                // the variables have been applied
+  bool has_command_line = false;               // Configure() has made the options
 };
 
 // Returns "default", "program", or the name of the origin.

@@ -129,6 +129,12 @@ Status SeparateStores::OpenFor(const Plane& plane, bool is_global) {
   if (!opened.ok()) {
     return {opened.status().code(), choice.option + ": " + std::string(opened.status().message())};
   }
+  if (!opened->syncs && !options_.allow_unsynced_database) {
+    return absl::FailedPreconditionError(
+        choice.option + ": " + opened->name +
+        " can lose acknowledged saves in a power failure: set fsync = on in postgresql.conf, or "
+        "accept that with QUERN_ALLOW_UNSYNCED_DATABASE=yes");
+  }
   const StateDatabase& database = (is_global ? global_ : own_) = *std::move(opened);
   choice.database_name = database.name;
   logger_.Log(LogLevel::kInfo,

@@ -1,17 +1,23 @@
 #include "quern/runtime/memory_state_catalog.h"
 
+#include <utility>
+
 #include "state/memory_records.h"
 
 namespace quern {
 
 class MemoryStateCatalog::Store : public StateStore {
  public:
+  explicit Store(std::function<Status(const GrainId&)> check_save)
+      : check_save_(std::move(check_save)) {}
+
   void Claim(const GrainId& id, const Epoch& epoch, Duration,
              std::function<void(StatusOr<ClaimedState>)> done) override {
     done(records_.Claim(id, epoch, /*keeps_rows=*/true));
   }
   void Save(const StateClaim& claim, StateSnapshot snapshot, Duration,
             std::function<void(StatusOr<StateClaim>)> done) override {
+    if (Status allowed = CheckSave(claim); !allowed.ok()) return done(allowed);
     done(records_.Write(claim, &snapshot));
   }
   void Clear(const StateClaim& claim, Duration,
@@ -21,6 +27,9 @@ class MemoryStateCatalog::Store : public StateStore {
   StatusOr<std::string> CommitScopeOf(const StateClaim&) override { return "memory"; }
   void SaveAll(std::vector<StateWrite> writes, Duration,
                std::function<void(StatusOr<std::vector<StateClaim>>)> done) override {
+    for (const StateWrite& write : writes) {
+      if (Status allowed = CheckSave(write.claim); !allowed.ok()) return done(allowed);
+    }
     done(records_.WriteAll(std::move(writes)));
   }
   void BeginRun(Duration, std::function<void(StatusOr<uint64_t>)> done) override {
@@ -35,10 +44,17 @@ class MemoryStateCatalog::Store : public StateStore {
   const internal::MemoryRecords& records() const { return records_; }
 
  private:
+  Status CheckSave(const StateClaim& claim) const {
+    return check_save_ == nullptr ? Status() : check_save_(claim.id);
+  }
+
+  const std::function<Status(const GrainId&)> check_save_;
   internal::MemoryRecords records_;
 };
 
-MemoryStateCatalog::MemoryStateCatalog() : store_(std::make_unique<Store>()) {}
+MemoryStateCatalog::MemoryStateCatalog() : MemoryStateCatalog(nullptr) {}
+MemoryStateCatalog::MemoryStateCatalog(std::function<Status(const GrainId&)> check_save)
+    : store_(std::make_unique<Store>(std::move(check_save))) {}
 MemoryStateCatalog::~MemoryStateCatalog() = default;
 
 StateStore& MemoryStateCatalog::store() { return *store_; }

@@ -184,7 +184,8 @@ Node Start(const std::string& name, std::vector<HostedKind> kinds = {},
                              .node = name,
                              .log = LogLevel::kError,
                              .system = {.name = name, .workers = 2},
-                             .read_environment = false})
+                             .read_environment = false,
+                             .allow_old_nats_server = true})
       .value();
 }
 

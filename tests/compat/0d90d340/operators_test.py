@@ -39,7 +39,7 @@ class OperatorsTest(unittest.TestCase):
         self.world = self.enterContext(BankWorld())
 
     def check_settings(self, expected: dict[str, Any], *flags: str, **variables: str) -> None:
-        printed = flat(tomllib.loads(self.world.run(BANK, "--print-config", *flags, **variables)))
+        printed = flat(tomllib.loads(self.world.run(BANK, "--print-config", *flags, **{"QUERN_ALLOW_OLD_NATS_SERVER": ""} | variables)))
         self.assertEqual({key: printed.get(key) for key in expected}, expected)
 
     def test_settings(self) -> None:

@@ -4,6 +4,7 @@
 #ifndef QUERN_RUNTIME_MEMORY_STATE_CATALOG_H_
 #define QUERN_RUNTIME_MEMORY_STATE_CATALOG_H_
 
+#include <functional>
 #include <memory>
 
 #include "quern/runtime/state_catalog.h"
@@ -13,6 +14,8 @@ namespace quern {
 class MemoryStateCatalog : public StateCatalog {
  public:
   MemoryStateCatalog();
+  // A save fails with the error that `check_save` returns for its grain, and changes nothing.
+  explicit MemoryStateCatalog(std::function<Status(const GrainId&)> check_save);
   ~MemoryStateCatalog() override;
   MemoryStateCatalog(const MemoryStateCatalog&) = delete;
   MemoryStateCatalog& operator=(const MemoryStateCatalog&) = delete;
