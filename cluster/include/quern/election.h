@@ -8,8 +8,8 @@
 //   });
 //
 // An election is a lock with names of its own, so a term is a LockGuard, and its number is the fencing
-// token. Candidates take their turns in the order of their arrival. Each datacenter has its own leader,
-// unless the election is created with LockScope::kGlobal.
+// token. Candidates take their turns in the order of their arrival. With datacenters, an election must name
+// its LockScope.
 //
 // Thread-safe. A call that waits suspends a handler, and blocks a plain thread. The System must be that
 // of a node of a cluster, and must outlive these objects.
@@ -64,7 +64,7 @@ struct LeaderEvent {
 // called. For one caller at a time.
 class LeaderObserver {
  public:
-  LeaderObserver(System& system, std::string_view name, LockScope scope = LockScope::kDatacenter)
+  LeaderObserver(System& system, std::string_view name, LockScope scope = LockScope::kUnspecified)
       : system_(&system), name_(name), scope_(scope) {}
 
   // Waits for the next event. Fails as Election::CurrentLeader(), and with:
@@ -85,7 +85,7 @@ class Election {
   using Work = std::function<void(const LockGuard& term)>;
 
   // `name` has 1 to 400 bytes of any kind.
-  Election(System& system, std::string_view name, LockScope scope = LockScope::kDatacenter)
+  Election(System& system, std::string_view name, LockScope scope = LockScope::kUnspecified)
       : system_(&system), name_(name), scope_(scope) {}
 
   // Waits until this candidate leads. The term ends with the guard. Fails as ClusterLock::Acquire().

@@ -11,7 +11,7 @@
 //   }
 //   return guard->Release();
 //
-// A lock belongs to one datacenter, unless it is created with LockScope::kGlobal.
+// With datacenters, a lock must name its LockScope.
 //
 // The owner of a grant is its guard, not the node or the actor. So a second Acquire() waits for the
 // first guard, wherever it is called.
@@ -50,6 +50,9 @@ inline constexpr Duration kLockTimeoutDefault = std::chrono::seconds(10);
 enum class LockScope : uint8_t {
   kDatacenter,  // each datacenter has its own lock of this name
   kGlobal,      // there is one for all datacenters; each step is a call to the global control plane
+  // The default. Without datacenters it means kDatacenter. With them each call fails, because a lock that was
+  // meant for the whole system would have one holder per datacenter.
+  kUnspecified,
 };
 
 struct LockOptions {
@@ -122,7 +125,7 @@ class [[nodiscard]] LockGuard {
 class ClusterLock {
  public:
   // `name` has 1 to 400 bytes of any kind.
-  ClusterLock(System& system, std::string_view name, LockScope scope = LockScope::kDatacenter)
+  ClusterLock(System& system, std::string_view name, LockScope scope = LockScope::kUnspecified)
       : system_(&system), name_(name), scope_(scope) {}
 
   // Waits for the lock. After an error the caller does not hold it.
@@ -130,7 +133,7 @@ class ClusterLock {
   //   UNAVAILABLE          The control plane does not answer, there is no quorum, or the node has left.
   //   CANCELLED            The calling actor was asked to stop, or LockOptions::stop was requested.
   //   INVALID_ARGUMENT     The name or the value is too long, or the name is empty.
-  //   FAILED_PRECONDITION  The System belongs to no cluster.
+  //   FAILED_PRECONDITION  The System belongs to no cluster, or to a datacenter and the lock names no scope.
   //   DATA_LOSS            The record of the lock is corrupt.
   StatusOr<LockGuard> Acquire(const LockOptions& options = {}) const;
 
@@ -153,7 +156,7 @@ class ClusterLock {
                Duration timeout = kLockTimeoutDefault) const;
 
   const std::string& name() const { return name_; }
-  LockScope scope() const { return scope_; }
+  LockScope scope() const { return scope_ == LockScope::kGlobal ? scope_ : LockScope::kDatacenter; }
 
  private:
   System* system_;
@@ -166,7 +169,7 @@ class ClusterLock {
 class ClusterSemaphore {
  public:
   ClusterSemaphore(System& system, std::string_view name, int capacity,
-                   LockScope scope = LockScope::kDatacenter)
+                   LockScope scope = LockScope::kUnspecified)
       : system_(&system), name_(name), capacity_(capacity), scope_(scope) {}
 
   // As those of ClusterLock. INVALID_ARGUMENT also unless `permits` is between 1 and the capacity.

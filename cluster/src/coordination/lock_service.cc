@@ -71,6 +71,12 @@ StatusOr<std::shared_ptr<LockPort>> LockService::AwaitPort(const Patience& patie
                                                            bool needs_quorum, LockScope scope) {
   StatusOr<std::shared_ptr<LockPort>> result;
   const Awaited end = monitor_.Await(patience, [&] {
+    if (in_datacenter_ && scope == LockScope::kUnspecified) {
+      result = absl::FailedPreconditionError(
+          "this node belongs to a datacenter, so name the scope: LockScope::kGlobal for one holder "
+          "in all datacenters, or LockScope::kDatacenter for one in each");
+      return true;
+    }
     if (Status missing = WhatIsMissing(needs_quorum); !missing.ok()) {
       result = std::move(missing);
       return stopped_ || (port_ == nullptr && !absence_.may_rejoin);

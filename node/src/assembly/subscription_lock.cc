@@ -43,7 +43,7 @@ class SubscriptionStandby : public Actor<Protocol<void(AcquireName)>> {
     const std::shared_ptr<NameLock> lock = lock_.lock();
     if (lock == nullptr) return context.Stop();
     StatusOr<LockGuard> guard =
-        ClusterLock(context.system(), "quern.subscription." + lock->name)
+        ClusterLock(context.system(), "quern.subscription." + lock->name, LockScope::kDatacenter)
             .Acquire({.timeout = has_logged_ ? Duration::max() : kLockTimeoutDefault,
                       .stop = lock->withdrawn.get_token()});
     if (guard.ok()) {

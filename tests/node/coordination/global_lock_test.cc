@@ -38,6 +38,7 @@ class GlobalLockTest : public LockWorld {
   }
 
   ClusterLock Global(int node) { return {system(node), "x", kGlobal}; }
+  ClusterLock Local(int node) { return {system(node), "x", LockScope::kDatacenter}; }
   Attempt Wait(int node) {
     Attempt attempt =
         Begin(node, [lock = Global(node)] { return lock.Acquire({.timeout = kForEver}); });
@@ -86,7 +87,7 @@ class GlobalLockTest : public LockWorld {
   }
 };
 
-TEST_F(GlobalLockTest, AGlobalLockHasOneHolderAndAPlainOneHasOnePerDatacenter) {
+TEST_F(GlobalLockTest, AGlobalLockHasOneHolderAndALocalOneHasOnePerDatacenter) {
   StartAll();
 
   const LockGuard global = Global(kEu).TryAcquire({.value = "audit"}).value();
@@ -96,9 +97,23 @@ TEST_F(GlobalLockTest, AGlobalLockHasOneHolderAndAPlainOneHasOnePerDatacenter) {
   EXPECT_THAT(Global(kEu + 1).Acquire({.timeout = 3s}), StatusIs(Code::kDeadlineExceeded));
   EXPECT_THAT(Global(kAsia).Query().value().holders,
               ElementsAre(LockHolder{"node-0", global.token(), 0, "audit", "eu"}));
-  const auto in_eu = Lock(kEu).TryAcquire();
+  const auto in_eu = Local(kEu).TryAcquire();
   EXPECT_THAT(in_eu, IsOk());
-  EXPECT_THAT(Lock(kUs).TryAcquire(), IsOk());
+  EXPECT_THAT(Local(kUs).TryAcquire(), IsOk());
+}
+
+TEST_F(GlobalLockTest, WithDatacentersEachCallThatNamesNoScopeIsRefused) {
+  StartAll();
+  const auto is_refused = StatusIs(Code::kFailedPrecondition, HasSubstr("LockScope::kGlobal"));
+  const Election election(system(kEu), "x");
+
+  EXPECT_THAT(Lock(kEu).Acquire(), is_refused);
+  EXPECT_THAT(Lock(kEu).TryAcquireShared(), is_refused);
+  EXPECT_THAT(Lock(kEu).Query(), is_refused);
+  EXPECT_THAT(ClusterSemaphore(system(kEu), "x", 2).Acquire(), is_refused);
+  EXPECT_THAT(election.KeepLeading([](const LockGuard&) { ADD_FAILURE(); }), is_refused);
+  EXPECT_THAT(election.CurrentLeader(), is_refused);
+  EXPECT_THAT(LeaderObserver(system(kEu), "x").Next(), is_refused);
 }
 
 TEST_F(GlobalLockTest, WithoutDatacentersTheGlobalScopeIsTheClustersAndKeepsItsOwnNames) {
@@ -107,7 +122,9 @@ TEST_F(GlobalLockTest, WithoutDatacentersTheGlobalScopeIsTheClustersAndKeepsItsO
   const LockGuard global = Global(0).Acquire().value();
 
   EXPECT_THAT(Global(1).TryAcquire(), StatusIs(Code::kAborted));
-  EXPECT_THAT(Lock(1).TryAcquire(), IsOk());
+  const auto plain = Lock(1).TryAcquire();
+  EXPECT_THAT(plain, IsOk());
+  EXPECT_THAT(Local(0).TryAcquire(), StatusIs(Code::kAborted));
 }
 
 TEST_F(GlobalLockTest, WaitersOfAllDatacentersFollowInOrderWithRisingTokensThatAGateAdmits) {
@@ -235,7 +252,7 @@ TEST_F(GlobalLockTest, WithoutTheGlobalControlPlaneOnlyGlobalLocksFail) {
   const auto unavailable = StatusIs(Code::kUnavailable, HasSubstr("the global control plane"));
   EXPECT_THAT(Global(kEu).TryAcquire(), unavailable);
   EXPECT_THAT(Global(kEu).Acquire({.timeout = 3s}), unavailable);
-  EXPECT_THAT(Lock(kEu).TryAcquire(), IsOk());
+  EXPECT_THAT(Local(kEu).TryAcquire(), IsOk());
   cluster().Heal();
   EXPECT_THAT(Global(kEu).Acquire(), IsOk());
 }
