@@ -8,6 +8,7 @@ quern_cc_library(
     include/quern/datacenter/home_state_limits.h
     include/quern/datacenter/home_state_store.h
     include/quern/datacenter/homes.h
+    include/quern/datacenter/internal/global_store_check.h
     include/quern/datacenter/internal/home_lookup.h
     include/quern/datacenter/internal/plane_epochs.h
     include/quern/datacenter/node.h
@@ -17,6 +18,7 @@ quern_cc_library(
   SRCS
     src/client/client.cc
     src/home/attendance.cc
+    src/home/claim_record.cc
     src/home/claims.cc
     src/home/evacuation.cc
     src/home/global_plane_check.cc
@@ -34,7 +36,8 @@ quern_cc_library(
     src/home/plane_epochs.cc
     src/home/self_drain.cc
     src/home/succession.cc
-    src/node/foreign_plane.cc
+    src/node/global_store_check.cc
+    src/node/global_store_note.cc
     src/node/node.cc
     src/node/node_options.cc
     src/node/schedule_port.cc

@@ -58,11 +58,11 @@ quern_cc_library(
     src/control_plane/replace_file.cc
     src/control_plane/server_source.cc
     src/control_plane/source_options.cc
-    src/homes/answer_sample.cc
-    src/homes/existing_grains.cc
     src/homes/home_check.cc
     src/homes/home_guard.cc
     src/homes/home_note.cc
+    src/homes/home_stores.cc
+    src/homes/kind_homes.cc
     src/membership/leader_keeper.cc
     src/membership/membership_keeper.cc
     src/operation/admin_host.cc

@@ -43,6 +43,7 @@ quern_cc_library(
     include/quern/runtime/internal/layout.h
     include/quern/runtime/internal/log_health.h
     include/quern/runtime/internal/runtime_waits.h
+    include/quern/runtime/internal/home_gate.h
     include/quern/runtime/internal/schedule_homes.h
     include/quern/runtime/internal/schema.h
     include/quern/runtime/internal/state_row.h

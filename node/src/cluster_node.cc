@@ -235,8 +235,6 @@ Status ClusterNode::Impl::Connect() {
 
 // This precedes the stores, so that a node with a wrong control plane changes nothing in them.
 Status ClusterNode::Impl::AskLastMembers() {
-  if (options_.data.empty() || url_.kind == ControlPlaneUrl::Kind::kEmbedded)
-    return absl::OkStatus();
   cluster::NodeOptions node;
   node.cluster_id = options_.cluster;
   node.datacenter = options_.datacenter;
@@ -248,13 +246,16 @@ Status ClusterNode::Impl::AskLastMembers() {
   node.join_timeout = options_.join_timeout;
   node.logger = logger_;
   node.wire = options_.wire;
-  auto file = internal::MembersFile::Open(options_.data, node);
-  if (!file.ok()) return file.status();
-  members_file_.swap(*file);
-  if (global_ == nullptr) return absl::OkStatus();
-  file = internal::MembersFile::Open(options_.data, node, global_.get());
-  if (file.ok()) gateways_file_.swap(*file);
-  return file.status();
+  if (!options_.data.empty() && url_.kind != ControlPlaneUrl::Kind::kEmbedded) {
+    auto file = internal::MembersFile::Open(options_.data, node);
+    if (file.ok()) members_file_.swap(*file);
+    if (file.ok() && global_ != nullptr) {
+      file = internal::MembersFile::Open(options_.data, node, global_.get());
+      if (file.ok()) gateways_file_.swap(*file);
+    }
+    if (!file.ok()) return file.status();
+  }
+  return global_ == nullptr ? Status() : internal::ConfirmGlobalStore(options_, node, *global_);
 }
 
 Status ClusterNode::Impl::OpenStores() {
@@ -359,7 +360,9 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() {
     options.final_level = options.cluster.final_level =
         std::max<uint32_t>(options.final_level, cluster::kRetirementLevel);
   }
-  options.home = homes_.Watch(std::move(options.home));
+  options.homes.claims_named = internal::HasCheckedHomes;
+  options.global_store.is_checked = true;
+  options.global_store.is_durable = global_url_.kind != ControlPlaneUrl::Kind::kEmbedded;
   options.global_states = home_states_.plane();
   options.homes.store_regions = region_.regions();
   if (global_source_ != nullptr && !global_source_->IsDurable()) options.homes.recovers = false;

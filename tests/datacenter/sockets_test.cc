@@ -161,7 +161,18 @@ class GlobalMarkTest : public DatacenterSocketsTest {
     options.global = &global;
     if (own != nullptr) options.cluster.store = {1, 1};  // as in a rejoin, which asks no gateway
     options.homes.recovers = recovers_;
+    options.global_store.accepted_id = accepted_id_;
     return Node::Start(system, options);
+  }
+
+  void AwaitNote() {
+    absl::Notification noted;
+    const std::string key = cluster::KeySpace("shop", 0).Key("global_store", "dublin");
+    const auto watch =
+        own_.Watch(cluster::Table::kControl, key, [&](const cluster::WatchEvent& event) {
+          if (!event.record.value.empty() && !noted.HasBeenNotified()) noted.Notify();
+        });
+    noted.WaitForNotification();
   }
 
   void AwaitMark(bool (*holds)(const v1::GlobalMark&)) {
@@ -179,6 +190,7 @@ class GlobalMarkTest : public DatacenterSocketsTest {
   cluster::EmbeddedControlPlane own_{*io_};
   cluster::EmbeddedControlPlane other_{*io_};
   bool recovers_ = true;
+  std::string accepted_id_;
   System first_{"first"};
   System second_{"second"};
 };
@@ -186,7 +198,11 @@ class GlobalMarkTest : public DatacenterSocketsTest {
 TEST_F(GlobalMarkTest, ANodeWithAnotherGlobalPlaneJoinsOnlyAfterTheOthersHaveStopped) {
   auto first = Join(first_, global_).value();
   const uint64_t view = first->cluster().view().version;
+  AwaitNote();
 
+  const std::string refusal(Join(second_, other_).status().message());
+  ASSERT_THAT(refusal, HasSubstr("not the one that this datacenter has used"));
+  accepted_id_ = refusal.substr(refusal.find('=') + 1, 16);
   EXPECT_THAT(Join(second_, other_).status().ToString(),
               HasSubstr("FAILED_PRECONDITION: join dublin: the global control plane of this node "
                         "is not the one"));
@@ -199,11 +215,14 @@ TEST_F(GlobalMarkTest, ANodeWithAnotherGlobalPlaneJoinsOnlyAfterTheOthersHaveSto
 
 TEST_F(GlobalMarkTest, AWholeDatacenterIsRefusedOnTheGlobalPlaneOfAnotherSystem) {
   const auto ohio = Start("ohio", "us");
-  ASSERT_TRUE(Join(first_, other_).value()->Leave().ok());
+  auto first = Join(first_, other_).value();
+  AwaitNote();
+  ASSERT_TRUE(first->Leave().ok());
+  first.reset();
 
   EXPECT_THAT(Join(second_, global_).status().ToString(),
-              HasSubstr("FAILED_PRECONDITION: join dublin: the global control plane belongs to "
-                        "another system, which renews shop.homes.ohio"));
+              HasSubstr("FAILED_PRECONDITION: join dublin: the global control plane is not the "
+                        "one that this datacenter has used"));
   EXPECT_EQ(Join(second_, other_).status(), absl::OkStatus());
 }
 

@@ -42,7 +42,7 @@ if(TARGET quern_node)
     DEPS quern::node quern::control_plane_embedded absl::synchronization
     LABELS integration
     TIMEOUT 120)
-  target_include_directories(quern_changed_homes_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
+  target_include_directories(quern_changed_homes_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src ${PROJECT_SOURCE_DIR}/datacenter/src)
 endif()
 if(TARGET quern_node AND TARGET quern_sqlite_state_store AND TARGET quern_control_plane_nats)
   quern_cc_test(NAME quern_home_states_test SRCS home_states_test.cc reply_sweep_test.cc DEPS quern::node LABELS integration TIMEOUT 120)

@@ -3,16 +3,14 @@
 #include <map>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "control_plane/embedded_cluster.h"
-#include "homes/answer_sample.h"
+#include "home/claim_record.h"
 #include "homes/home_check.h"
-#include "homes/home_check_limits.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/internal/record_classes.h"
 #include "quern/cluster_node.h"
@@ -35,6 +33,10 @@ struct User : Grain<UserApi> {
   State<int64_t> sum{this};
 };
 
+struct Blank : Grain<UserApi> {
+  int64_t On(const int64_t& amount) { return amount; }
+};
+
 // Returns a rule that names `home` for the users whose key begins with `prefix`.
 internal::HomeFunction Pin(const std::string& home, const std::string& prefix = "") {
   return [=](const GrainId& id) {
@@ -44,7 +46,18 @@ internal::HomeFunction Pin(const std::string& home, const std::string& prefix = 
 
 auto IsRefused(const std::string& why) {
   return AllOf(HasSubstr("FAILED_PRECONDITION"), HasSubstr(why),
-               HasSubstr("QUERN_ACCEPT_NEW_HOMES"));
+               HasSubstr("QUERN_ACCEPT_NEW_HOMES="));
+}
+
+// Returns the id that a refusal offers.
+std::string IdIn(const std::string& refusal) {
+  const std::string setting = "QUERN_ACCEPT_NEW_HOMES=";
+  return refusal.substr(refusal.find(setting) + setting.size(), 16);
+}
+
+// Returns a rule that names us for one user, and eu for the others.
+internal::HomeFunction MoveToUs(const std::string& key) {
+  return [=](const GrainId& id) { return id.kind != "user" ? "" : id.key == key ? "us" : "eu"; };
 }
 
 class ChangedHomesTest : public ::testing::Test {
@@ -83,14 +96,39 @@ class ChangedHomesTest : public ::testing::Test {
   }
 
   // Repeats the call while it is guaranteed not to have run.
-  int64_t Add(const std::string& datacenter, const std::string& key, int64_t amount) {
+  StatusOr<int64_t> Ask(const std::string& datacenter, const std::string& key, int64_t amount) {
     const Time deadline = SystemClock().Now() + kPatience;
     StatusOr<int64_t> sum;
     do {
       sum = nodes_.at(datacenter)->Grain<UserApi>(key).Ask(amount, kPatience);
     } while (absl::IsUnavailable(sum.status()) && SystemClock().Now() < deadline);
+    return sum;
+  }
+
+  int64_t Add(const std::string& datacenter, const std::string& key, int64_t amount) {
+    const StatusOr<int64_t> sum = Ask(datacenter, key, amount);
     EXPECT_EQ(sum.status(), Status());
     return sum.value_or(-1);
+  }
+
+  void Copy(const std::string& from, const std::string& to) {
+    ASSERT_EQ(CopyStates(*stores_[from]->Catalog(), *stores_[to]->Catalog(),
+                         {.kind = "user", .replace = true})
+                  .status(),
+              Status());
+  }
+
+  void Stall(bool on) { stores_[""]->store().Stall(release_.node, on); }
+
+  // Leaves the records of a version that made no claims for named homes.
+  void DeleteClaim(const std::string& key) {
+    const std::string name = datacenter::ClaimRecord::KeyOf(release_.cluster, {"user", key});
+    const auto claim = internal::BlockFor<cluster::Record>(
+        kPatience, [&](auto done) { global_->Get(cluster::Table::kState, name, kPatience, done); });
+    const auto deleted = internal::BlockFor<cluster::CasResult>(kPatience, [&](auto done) {
+      global_->Delete(cluster::Table::kState, name, claim.value().revision, kPatience, done);
+    });
+    ASSERT_EQ(deleted.value().outcome, cluster::CasOutcome::kApplied);
   }
 
   cluster::Record RecordOfUsers() {
@@ -116,7 +154,7 @@ TEST_F(ChangedHomesTest, AFirstRuleThatMovesAGrainIsRefusedInARollingRestartAndA
 
   release_.home = Pin("eu");
 
-  EXPECT_THAT(Restart("eu"), IsRefused("it names eu for user/ann"));
+  EXPECT_THAT(Restart("eu"), IsRefused("user/ann has the home us of its first call"));
   EXPECT_EQ(Add("us", "ann", 1), 6);
   EXPECT_THAT(Restart("us"), IsRefused("CopyStates(from, to, {.kind = \"user\"})"));
   release_.home = nullptr;
@@ -124,20 +162,91 @@ TEST_F(ChangedHomesTest, AFirstRuleThatMovesAGrainIsRefusedInARollingRestartAndA
   EXPECT_EQ(Add("us", "ann", 1), 7);
 }
 
-TEST_F(ChangedHomesTest, ARunningNodeRecordsTheAnswersThatAnotherDatacenterCompares) {
+TEST_F(ChangedHomesTest, OneMovedKeyAmongManyIsRefusedWhicheverDatacenterStartsFirst) {
   release_.home = Pin("eu");
   StartBoth();
-  nodes_.erase("us");
-  ASSERT_EQ(Add("eu", "ann", 5), 5);
-  const Time deadline = SystemClock().Now() + kPatience;
-  while (HomeNote::Parse(RecordOfUsers().value).value().answers.empty()) {
-    ASSERT_LT(SystemClock().Now(), deadline);
-    std::this_thread::yield();
+  for (int key = 0; key < 100; ++key) ASSERT_EQ(Add("eu", std::to_string(key), 5), 5);
+  nodes_.clear();
+
+  for (int key = 0; key < 100; key += 9) {
+    release_.home = MoveToUs(std::to_string(key));
+    for (const char* datacenter : {"us", "eu"}) {
+      EXPECT_THAT(Restart(datacenter),
+                  IsRefused("user/" + std::to_string(key) +
+                            " has the fixed home eu, and this program gives it the fixed home us"));
+    }
   }
+}
+
+TEST_F(ChangedHomesTest, AnUnchangedRuleCreatesGrainsWhileTheOtherDatacenterIsDown) {
+  release_.home = MoveToUs("bob");
+  StartBoth();
+  ASSERT_EQ(Add("eu", "ann", 5), 5);
+  nodes_.clear();
+
+  ASSERT_EQ(Restart("us"), "OK");
+
+  EXPECT_EQ(Add("us", "bob", 1), 1);
+}
+
+TEST_F(ChangedHomesTest, AGrainThatIsCreatedWhileTheRulesDifferHasOneHome) {
+  const std::pair<const char*, internal::HomeFunction> releases[] = {{"ann", Pin("us", "ann")},
+                                                                     {"bob", nullptr}};
+  release_.home = Pin("eu");
+  ASSERT_EQ(Restart("eu"), "OK");
+
+  for (const auto& [key, rule] : releases) {
+    release_.home = [key, rule](const GrainId& id) -> std::string {
+      if (id.kind != "user") return "";
+      return id.key != key ? "eu" : rule == nullptr ? "" : rule(id);
+    };
+    ASSERT_EQ(Restart("us"), "OK");
+    ASSERT_EQ(Add("eu", key, 5), 5);
+
+    EXPECT_THAT(Ask("us", key, 0).status().ToString(),
+                AllOf(HasSubstr("FAILED_PRECONDITION"), HasSubstr("has the fixed home eu")));
+    EXPECT_EQ(Add("eu", key, 1), 6);
+  }
+}
+
+TEST_F(ChangedHomesTest, AGlobalGrainThatIsCreatedWhileTheRulesDifferHasOneHome) {
+  Host({.scope = GrainScope::kGlobal});
+  ASSERT_EQ(Restart("eu"), "OK");
+  release_.home = Pin("us");
+  ASSERT_EQ(Restart("us"), "OK");
+
+  ASSERT_EQ(Add("eu", "ann", 5), 5);
+
+  EXPECT_THAT(Ask("us", "ann", 0).status().ToString(), HasSubstr("the home eu of its first call"));
+  EXPECT_EQ(Add("eu", "ann", 1), 6);
+}
+
+TEST_F(ChangedHomesTest, AGrainWithoutAStateDoesNotMoveUnnoticedEither) {
+  release_.kinds = {KindOf<Blank>()};
+  release_.home = Pin("eu");
+  ASSERT_EQ(Restart("eu"), "OK");
+  ASSERT_EQ(Add("eu", "ann", 5), 5);
 
   release_.home = Pin("us");
 
-  EXPECT_THAT(Restart("us"), IsRefused("names us for user/ann, which exists and for which eu"));
+  EXPECT_THAT(Restart("us"), IsRefused("user/ann has the fixed home eu"));
+}
+
+TEST_F(ChangedHomesTest, ANewFixedGrainWaitsForTheGlobalControlPlaneAndAStoredOneDoesNot) {
+  release_.home = Pin("eu");
+  release_.kinds = {KindOf<User>({.state_timeout = 200ms})};
+  release_.node = "eu-1";
+  ASSERT_EQ(Restart("eu"), "OK");
+  ASSERT_EQ(Add("eu", "ann", 5), 5);
+  ASSERT_EQ(Restart("eu"), "OK");
+
+  Stall(true);
+  EXPECT_EQ(Add("eu", "ann", 1), 6);
+  EXPECT_EQ(nodes_.at("eu")->Grain<UserApi>("bob").Ask(int64_t{1}, kPatience).status().code(),
+            absl::StatusCode::kUnavailable);
+  Stall(false);
+
+  EXPECT_EQ(Add("eu", "bob", 1), 1);
 }
 
 TEST_F(ChangedHomesTest, ARemovedRuleIsRefusedAfterAllNodesHaveStopped) {
@@ -148,7 +257,8 @@ TEST_F(ChangedHomesTest, ARemovedRuleIsRefusedAfterAllNodesHaveStopped) {
 
   release_.home = nullptr;
 
-  EXPECT_THAT(Restart("us"), IsRefused("names no datacenter for user/ann"));
+  EXPECT_THAT(Restart("us"),
+              IsRefused("user/ann has the fixed home eu, and this program gives it no home"));
   release_.kinds.clear();
   EXPECT_THAT(Restart("us"), IsRefused("user/ann")) << "it would route calls wrongly";
 }
@@ -174,19 +284,20 @@ TEST_F(ChangedHomesTest, AnotherVersionOfTheRuleIsRefused) {
   EXPECT_THAT(Restart("us"), IsRefused("(QUERN_HOME_VERSION) has changed from \"1\" to \"2\""));
 }
 
-TEST_F(ChangedHomesTest, MovedStateIsAcceptedOnceAndThenTheFormerRuleIsRefused) {
+TEST_F(ChangedHomesTest, MovedStateIsAcceptedByItsIdAndThenTheFormerRuleIsRefused) {
   release_.home = Pin("eu");
   StartBoth();
   ASSERT_EQ(Add("eu", "ann", 5), 5);
   nodes_.clear();
-
-  ASSERT_EQ(
-      CopyStates(*stores_[".eu"]->Catalog(), *stores_[".us"]->Catalog(), {.kind = "user"}).status(),
-      Status());
   release_.home = Pin("us");
-  release_.accept_new_homes = true;
+  release_.accept_new_homes = "yes";
+  const std::string refusal = Restart("eu");
+  ASSERT_THAT(refusal, IsRefused("user/ann"));
+
+  Copy(".eu", ".us");
+  release_.accept_new_homes = IdIn(refusal);
   ASSERT_EQ(Restart("us"), "OK");
-  release_.accept_new_homes = false;
+  release_.accept_new_homes = "";
 
   StartBoth();
   EXPECT_EQ(Add("us", "ann", 1), 6);
@@ -194,13 +305,33 @@ TEST_F(ChangedHomesTest, MovedStateIsAcceptedOnceAndThenTheFormerRuleIsRefused) 
   EXPECT_THAT(Restart("eu"), IsRefused("user/ann"));
 }
 
-TEST_F(ChangedHomesTest, DataWithoutARecordStartsAndItsStoredKeysAreSampled) {
+TEST_F(ChangedHomesTest, AnIdAcceptsNoLaterChangeEvenIfThatIsTheSame) {
+  release_.home = Pin("eu");
+  ASSERT_EQ(Restart("eu"), "OK");
+  ASSERT_EQ(Add("eu", "ann", 5), 5);
+
+  for (const bool changes_rule : {true, false}) {
+    for (const char* step : {"us", "eu", "us", "eu"}) {
+      changes_rule ? void(release_.home = Pin(step)) : void(release_.home_version = step);
+      const std::string refusal = Restart("eu");
+      ASSERT_THAT(refusal, IsRefused("changed"));
+      release_.accept_new_homes += "," + IdIn(refusal);
+      ASSERT_EQ(Restart("eu"), "OK");
+    }
+  }
+}
+
+TEST_F(ChangedHomesTest, StoredKeysWithoutAClaimAreComparedAndClaimedByTheirDatacenter) {
   release_.home = Pin("eu");
   StartBoth();
   ASSERT_EQ(Add("eu", "ann", 5), 5);
   nodes_.clear();
   OverwriteRecord("");
+  DeleteClaim("ann");
 
+  release_.home = Pin("us");
+  EXPECT_THAT(Restart("eu"), IsRefused("user/ann has a state in eu"));
+  release_.home = Pin("eu");
   StartBoth();
 
   release_.home = Pin("us");
@@ -208,13 +339,37 @@ TEST_F(ChangedHomesTest, DataWithoutARecordStartsAndItsStoredKeysAreSampled) {
   EXPECT_EQ(Add("eu", "ann", 1), 6);
 }
 
+TEST_F(ChangedHomesTest, AGlobalStateWithoutAClaimIsNotHiddenByAFixedHome) {
+  ASSERT_EQ(Restart("eu"), "OK");
+  ASSERT_EQ(Add("eu", "ann", 5), 5);
+  nodes_.clear();
+  DeleteClaim("ann");
+
+  release_.home = Pin("eu");
+
+  EXPECT_THAT(Restart("eu"), IsRefused("user/ann has a state in the global store"));
+}
+
+TEST_F(ChangedHomesTest, TheSampleOfAnEarlierFormatStillCounts) {
+  release_.home = Pin("eu");
+  ASSERT_EQ(Restart("us"), "OK");
+  HomeNote note = HomeNote::Parse(RecordOfUsers().value).value();
+  note.answers = {{"eu", {"ann"}}};
+  OverwriteRecord(note.Encode());
+
+  release_.home = Pin("us");
+
+  EXPECT_THAT(Restart("us"), IsRefused("user/ann"));
+}
+
 TEST_F(ChangedHomesTest, ADamagedRecordIsRefusedUntilItIsAccepted) {
   ASSERT_EQ(Restart("eu"), "OK");
 
   OverwriteRecord("\xff\xff");
 
-  EXPECT_THAT(Restart("eu"), IsRefused("is damaged"));
-  release_.accept_new_homes = true;
+  const std::string refusal = Restart("eu");
+  ASSERT_THAT(refusal, IsRefused("is damaged"));
+  release_.accept_new_homes = IdIn(refusal);
   EXPECT_EQ(Restart("eu"), "OK");
   EXPECT_EQ(HomeNote::Parse(RecordOfUsers().value).status(), Status());
 }
@@ -243,6 +398,23 @@ TEST_F(ChangedHomesTest, TheOnlyDatacenterTakesItsStateAlongToGlobalButNotBack) 
               IsRefused("CopyStates(global, own, {.kind = \"user\", .replace = true})"));
 }
 
+TEST_F(ChangedHomesTest, ASecondDatacenterIsRefusedWhileAGlobalStateIsOnlyInTheFirst) {
+  Host({.scope = GrainScope::kDatacenter});
+  ASSERT_EQ(Restart("eu"), "OK");
+  for (const char* key : {"ann", "bob"}) ASSERT_EQ(Add("eu", key, 5), 5);
+  Host({.scope = GrainScope::kGlobal});
+  ASSERT_EQ(Restart("eu"), "OK");
+  ASSERT_EQ(Add("eu", "ann", 0), 5);
+
+  EXPECT_THAT(Restart("us"),
+              IsRefused("user/bob is global, but its state is only in the store of eu"));
+
+  ASSERT_EQ(Add("eu", "bob", 0), 5);
+  ASSERT_EQ(Restart("us"), "OK");
+  nodes_.erase("eu");
+  EXPECT_EQ(Add("us", "bob", 1), 6);
+}
+
 TEST_F(ChangedHomesTest, FixedGrainsCannotBecomeGlobalWithoutACopy) {
   release_.home = Pin("eu");
   StartBoth();
@@ -251,7 +423,8 @@ TEST_F(ChangedHomesTest, FixedGrainsCannotBecomeGlobalWithoutACopy) {
 
   Host({.scope = GrainScope::kGlobal});
 
-  EXPECT_THAT(Restart("us"), IsRefused("from kAutomatic to kGlobal"));
+  EXPECT_THAT(Restart("us"),
+              IsRefused("has the fixed home eu, and this program gives it the global home eu"));
 }
 
 TEST_F(ChangedHomesTest, PlacementsThatKeepTheStateInReachMayChange) {
@@ -288,23 +461,6 @@ TEST(HomeNoteTest, BackupsCopyIt) {
 
   ASSERT_NE(key.of, nullptr);
   EXPECT_EQ(key.of->backup, cluster::internal::RecordBackup::kRecord);
-}
-
-TEST(AnswerSampleTest, ItKeepsARareAnswerAndStopsChanging) {
-  const auto sample = std::make_unique<internal::AnswerSample>();
-  const auto offer_all = [&] {
-    for (int i = 0; i < 20'000; ++i)
-      sample->Offer({"user", std::to_string(i)}, i == 12'345 ? "eu" : "");
-  };
-
-  offer_all();
-  const HomeNote note = sample->TakeChanged().at("user");
-  offer_all();
-
-  ASSERT_EQ(note.answers.size(), 2);
-  EXPECT_EQ(note.answers[0].keys.size(), internal::kSampledKeysMax);
-  EXPECT_THAT(note.answers[1].keys, ElementsAre("12345"));
-  EXPECT_FALSE(sample->HasChanged());
 }
 
 }  // namespace quern::changed_homes_test

@@ -8,7 +8,7 @@ import subprocess
 import unittest
 
 from backup_harness import PASSWORD, SERVERS, BackupTest, Bank, ask_jetstream, free_port, listens, states_in
-from harness import ENVIRONMENT, PROGRAM, run, until
+from harness import ENVIRONMENT, PATIENCE, PROGRAM, run, until
 
 LEASE = "3s"
 
@@ -208,7 +208,10 @@ class RecordsTest(BackupTest):
         self.assertRegex(self.quern(*migrate, "--to", own), "4 homes.*\nKept 2 cleared grains")
         self.assertRegex(self.quern(*migrate, "--to", new, "--datacenter-store", f"west={own}"), "2 homes.*\nDropped 3 finished records")
 
-        with self.datacenter("west", new) as bank:
+        refused = self.datacenter("west", new)
+        refused.process.communicate(timeout=PATIENCE)
+        accepted = re.findall(r"QUERN_ACCEPT_GLOBAL_STORE=(\w+)", refused.log.read_text())[0]
+        with self.datacenter("west", new, ACCEPT_GLOBAL_STORE=accepted) as bank:
             until("the new era", lambda: "UNAVAILABLE" not in bank.do("cart", 0))
             self.assertEqual(bank.do("audit", 4), "1000")
 

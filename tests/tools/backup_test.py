@@ -3,10 +3,11 @@
 import gzip
 import os
 import pathlib
+import re
 import unittest
 
 from backup_harness import ACCOUNTS, BACKUPS, OLD_EXPORT, PASSWORD, SERVERS, BackupTest, ask_jetstream, limit_files, states_in
-from harness import run, unique_name, until
+from harness import PATIENCE, run, unique_name, until
 
 
 def setUpModule():
@@ -220,8 +221,8 @@ class PartsTest(BackupTest):
         self.assertIn("not copied: homes and jobs", self.quern("backup", self.file, "--from", SERVERS.postgres()))
         self.assertIn("2 jobs", self.quern("backup", self.file, "--from", SERVERS.postgres(), "--control-plane", SERVERS.nats()))
 
-    def datacenter(self, name, global_plane):
-        return self.bank(SERVERS.nats(), DATACENTER=name, GLOBAL_CONTROL_PLANE=global_plane, LEASE="6s")
+    def datacenter(self, name, global_plane, **variables):
+        return self.bank(SERVERS.nats(), DATACENTER=name, GLOBAL_CONTROL_PLANE=global_plane, LEASE="6s", **variables)
 
     def test_global_states_and_homes_are_restored_in_place(self):
         plane = SERVERS.etcd()
@@ -252,7 +253,10 @@ class PartsTest(BackupTest):
         self.quern("backup", self.data("other"), "--global", "--from", SERVERS.postgres(), "--control-plane", SERVERS.nats("second"))
         self.assertEqual(os.path.getsize(self.data("other")), os.path.getsize(self.file))
         self.assertIn("Wrote", self.quern("backup", self.file, "--datacenter", "west", "--from", SERVERS.nats()))
-        with self.datacenter("west", SERVERS.nats("second")) as bank:
+        refused = self.datacenter("west", SERVERS.nats("second"))
+        refused.process.communicate(timeout=PATIENCE)
+        accepted = re.findall(r"QUERN_ACCEPT_GLOBAL_STORE=(\w+)", refused.log.read_text())[0]
+        with self.datacenter("west", SERVERS.nats("second"), ACCEPT_GLOBAL_STORE=accepted) as bank:
             until("the recovery of the new global control plane", lambda: "UNAVAILABLE" not in bank.do("cart", 0))
             self.assertEqual(bank.do("cart", 0), "5 5")
 

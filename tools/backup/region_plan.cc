@@ -18,6 +18,7 @@
 
 namespace quern::tools {
 
+using datacenter::ClaimRecord;
 using quern::internal::HomeNote;
 
 Status RegionPlan::ReadDatacentersAndClaims(PlaneStore& global) {
@@ -27,10 +28,10 @@ Status RegionPlan::ReadDatacentersAndClaims(PlaneStore& global) {
     if (part.id.kind != kHomePart) return absl::OkStatus();
     const auto kind = cluster::UnescapeKeyToken(key.substr(0, key.find('.')));
     const auto name = cluster::UnescapeKeyToken(key.substr(key.find('.') + 1));
-    datacenter::v1::Claim claim;
-    if (!kind.ok() || !name.ok() || !claim.ParseFromString(part.snapshot.data))
+    const auto claim = ClaimRecord::Parse(part.snapshot.data);
+    if (!kind.ok() || !name.ok() || !claim.has_value())
       return absl::DataLossError("the claim " + Printable(key) + " is damaged");
-    claims_[GrainId(*kind, *name)] = claim.home();
+    claims_[GrainId(*kind, *name)] = *claim;
     HomePatterns::StrikeOut({*kind, *name}, unused_);
     return absl::OkStatus();
   };
@@ -81,7 +82,7 @@ std::string RegionPlan::PresentHomeOf(const StoredState& state) const {
       return name;
   }
   const auto claim = claims_.find(FollowedGrain(state.id));
-  return claim == claims_.end() ? "" : claim->second;
+  return claim == claims_.end() ? "" : claim->second.home;
 }
 
 Status RegionPlan::Add(const StoredState& state) {
@@ -108,12 +109,9 @@ Status RegionPlan::Add(const StoredState& state) {
     const GrainId& id = *moving_.insert(state.id).first;
     if (record.version.has_value()) mirrored_ = &id;
   }
-  if (!has_state || !quern::internal::IsProgramKind(state.id.kind)) return absl::OkStatus();
-  if (!named.empty() || region_.Has(home)) {
-    answers_[state.id] = home;
-  } else if (const auto claim = claims_.find(state.id);
-             claim != claims_.end() && claim->second == home) {
-    answers_[state.id] = "";
+  if (has_state && quern::internal::IsProgramKind(state.id.kind) &&
+      (!named.empty() || region_.Has(home))) {
+    named_[state.id] = home;
   }
   return absl::OkStatus();
 }
@@ -132,7 +130,32 @@ Status RegionPlan::CheckSchedules(const StoredState& page, const std::string& ho
   return absl::OkStatus();
 }
 
+// The states of fixed homes are in the stores of datacenters, and stay there. So their claims stay, too.
+Status RegionPlan::RecordClaims(PlaneStore& global, std::set<std::string>& global_kinds) const {
+  std::map<GrainId, std::string> named = named_;
+  std::set<std::string> fixed_kinds;
+  for (const auto& [id, claim] : claims_) {
+    if (claim.origin == ClaimRecord::Origin::kFixed) {
+      fixed_kinds.insert(id.kind);
+    } else if (std::string home = patterns_.HomeOf(id); !home.empty()) {
+      named.try_emplace(id, std::move(home));
+    }
+  }
+  Progress progress("recording homes");
+  for (const auto& [id, home] : named) {
+    const std::string claim = ClaimRecord{home, ClaimRecord::Origin::kRule}.Encode();
+    Status written = global.Overwrite(cluster::Table::kState,
+                                      {ClaimRecord::KeyOf(global.owner().cluster, id), claim});
+    if (!written.ok()) return written;
+    progress.Add(claim.size());
+    if (named_.contains(id) && !fixed_kinds.contains(id.kind)) global_kinds.insert(id.kind);
+  }
+  return absl::OkStatus();
+}
+
 Status RegionPlan::RecordRule(PlaneStore& global, const std::string& version) const {
+  std::set<std::string> global_kinds;
+  if (Status recorded = RecordClaims(global, global_kinds); !recorded.ok()) return recorded;
   const std::string prefix = HomeNote::KeyOf(global.owner().cluster, "");
   const auto records = global.List(cluster::Table::kControl, prefix);
   if (!records.ok()) return records.status();
@@ -140,21 +163,11 @@ Status RegionPlan::RecordRule(PlaneStore& global, const std::string& version) co
     const auto kind = cluster::UnescapeKeyToken(record.key.substr(record.key.rfind('.') + 1));
     StatusOr<HomeNote> note = HomeNote::Parse(record.value);
     if (!kind.ok() || !note.ok() || note->scope == quern::internal::kDatacenterScope) continue;
-    bool has_fixed_homes = false;  // those states are in the stores of datacenters, and stay there
-    for (const quern::internal::HomeAnswer& answer : std::exchange(note->answers, {})) {
-      const bool is_fixed = note->scope != quern::internal::kGlobalScope && !answer.home.empty();
-      has_fixed_homes |= is_fixed;
-      for (const std::string& key : answer.keys) {
-        const GrainId id(*kind, key);
-        const std::string named = is_fixed ? "" : patterns_.HomeOf(id);
-        if (!answers_.contains(id)) note->Add(id, named.empty() ? answer.home : named);
-      }
-    }
-    for (auto at = answers_.lower_bound({*kind, ""});
-         at != answers_.end() && at->first.kind == *kind; ++at) {
-      note->Add(at->first, at->second);
-      if (!at->second.empty() && !has_fixed_homes) note->scope = quern::internal::kGlobalScope;
-    }
+    std::erase_if(note->answers, [&](const quern::internal::HomeAnswer& answer) {
+      return note->scope == quern::internal::kGlobalScope || answer.home.empty();
+    });
+    if (global_kinds.contains(*kind) && note->answers.empty())
+      note->scope = quern::internal::kGlobalScope;
     if (!version.empty()) note->version = version;
     note->has_rule = true;
     if (Status written = global.Overwrite(cluster::Table::kControl, {record.key, note->Encode()});

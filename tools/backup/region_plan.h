@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 
+#include "home/claim_record.h"
 #include "tools/backup/home_patterns.h"
 #include "tools/backup/plane_store.h"
 #include "tools/region_argument.h"
@@ -25,18 +26,19 @@ class RegionPlan {
   //   FAILED_PRECONDITION  A datacenter or the home of a grain is unknown, or a home cannot be changed.
   Status Survey(PlaneStore& global, Store& states);
 
-  // Records the rule in the notes that nodes compare with their program (node/src/homes/home_note.h).
+  // Records the rule in the claims and notes that nodes compare with their program (node/src/homes/home_check.h).
   Status RecordRule(PlaneStore& global, const std::string& version) const;
 
   const std::set<GrainId>& moving() const { return moving_; }
   // Returns one of those that is mirrored, or null.
   const GrainId* mirrored() const { return mirrored_; }
-  // Returns the patterns with a '*' that fit no grain with a state, a claim or a place in a sample.
+  // Returns the patterns with a '*' that fit no grain with a state or a claim.
   const std::set<std::string>& unused() const { return unused_; }
 
  private:
   Status ReadDatacentersAndClaims(PlaneStore& global);
   Status ReadSamples(PlaneStore& global);
+  Status RecordClaims(PlaneStore& global, std::set<std::string>& global_kinds) const;
   Status Add(const StoredState& state);
   Status CheckSchedules(const StoredState& page, const std::string& home) const;
   std::string PresentHomeOf(const StoredState& state) const;
@@ -45,9 +47,8 @@ class RegionPlan {
   const HomePatterns& patterns_;
   const std::map<std::string, std::string>& regions_;
   std::set<std::string> datacenters_;
-  std::map<GrainId, std::string> claims_;
-  std::map<GrainId, std::string>
-      answers_;  // that the rule must give; none where it has to stay as it is
+  std::map<GrainId, datacenter::ClaimRecord> claims_;
+  std::map<GrainId, std::string> named_;  // the homes of stored grains that the rule must name
   std::set<std::string> unused_ = patterns_.wildcards();
   std::set<GrainId> moving_;
   const GrainId* mirrored_ = nullptr;

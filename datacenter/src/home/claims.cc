@@ -21,16 +21,12 @@ constexpr Duration kRequestTimeoutMax = std::chrono::seconds(2);
 struct Claims::Search {
   GrainId id;
   std::string key;
-  std::string proposal;
+  ClaimRecord proposal;  // without a home, none is made
   Time deadline;
   Done done;
   support::Backoff backoff{kPauseMin, kPauseMax};
   Era era{};  // in which its last read began
 };
-
-std::string ClaimPrefix(std::string_view cluster, std::string_view kind) {
-  return cluster::EscapeKeyToken(cluster) + ".claim." + cluster::EscapeKeyToken(kind);
-}
 
 Claims::Claims(HomeContext& context) : context_(context) {
   context_.era.Observe([this](const Era& before) {
@@ -41,29 +37,44 @@ Claims::Claims(HomeContext& context) : context_(context) {
 }
 
 void Claims::Find(const GrainId& id, std::string proposal, Time deadline, Done done) {
-  if (const auto found = recent_.find(id); found != recent_.end()) return done(found->second);
-  if (const auto found = older_.find(id); found != older_.end()) {
-    const std::string home = found->second;
-    Remember(id, home);
-    return done(home);
+  Confirm(id, {.home = std::move(proposal)}, deadline, std::move(done));
+}
+
+// A cached claim that does not fit may have been changed by a start since.
+void Claims::Confirm(const GrainId& id, ClaimRecord named, Time deadline, Done done) {
+  if (const auto found = recent_.find(id); found != recent_.end() && Fits(found->second, named))
+    return done(found->second.home);
+  if (const auto found = older_.find(id); found != older_.end() && Fits(found->second, named)) {
+    const ClaimRecord claim = found->second;
+    Remember(id, claim);
+    return done(claim.home);
   }
   if (waiting_.size() >= cluster::kLocatesWaitingMax) {
     return done(absl::ResourceExhaustedError("find the home of " + id.ToString() + ": " +
                                              std::to_string(waiting_.size()) +
                                              " grains wait for theirs already; slow down"));
   }
-  waiting_.push_back(std::make_shared<Search>(
-      Search{.id = id,
-             .key = ClaimPrefix(context_.cluster, id.kind) + "." + cluster::EscapeKeyToken(id.key),
-             .proposal = std::move(proposal),
-             .deadline = deadline,
-             .done = std::move(done)}));
+  waiting_.push_back(
+      std::make_shared<Search>(Search{.id = id,
+                                      .key = ClaimRecord::KeyOf(context_.cluster, id),
+                                      .proposal = std::move(named),
+                                      .deadline = deadline,
+                                      .done = std::move(done)}));
   StartWaiting();
 }
 
-void Claims::Remember(const GrainId& id, const std::string& home) {
+// A global grain takes over the state in the store of its datacenter, so it may have been fixed here.
+bool Claims::Fits(const ClaimRecord& claim, const ClaimRecord& proposal) const {
+  using enum ClaimRecord::Origin;
+  if (proposal.origin == kCall) return claim.origin != kFixed;
+  if (claim.home != proposal.home) return false;
+  if (proposal.origin == kFixed) return claim.origin == kFixed;
+  return claim.origin != kFixed || claim.home == context_.datacenter;
+}
+
+void Claims::Remember(const GrainId& id, const ClaimRecord& claim) {
   if (recent_.size() >= kClaimsCachedMax / 2) older_ = std::exchange(recent_, {});
-  recent_[id] = home;
+  recent_[id] = claim;
 }
 
 void Claims::StartWaiting() {
@@ -71,8 +82,8 @@ void Claims::StartWaiting() {
     ++in_flight_;
     const SearchPtr& search = waiting_.front();
     search->era = context_.era.get();
-    !search->proposal.empty() && growing_kinds_.contains(search->id.kind) ? Create(search)
-                                                                          : Read(search);
+    !search->proposal.home.empty() && growing_kinds_.contains(search->id.kind) ? Create(search)
+                                                                               : Read(search);
   }
 }
 
@@ -89,14 +100,12 @@ void Claims::Read(const SearchPtr& search) {
 
 void Claims::OnRead(const SearchPtr& search, const StatusOr<cluster::Record>& read) {
   if (absl::IsNotFound(read.status())) {
-    if (!search->proposal.empty()) return Create(search);
+    if (!search->proposal.home.empty()) return Create(search);
     return Finish(*search, absl::NotFoundError(search->id.ToString() + " has no home yet"));
   }
   if (!read.ok()) return ReadAgain(search, std::string(read.status().message()));
-  if (!search->proposal.empty()) growing_kinds_.erase(search->id.kind);
-  v1::Claim claim;
-  if (claim.ParseFromString(read->value) && !claim.home().empty())
-    return Found(search, claim.home());
+  if (!search->proposal.home.empty()) growing_kinds_.erase(search->id.kind);
+  if (const auto claim = ClaimRecord::Parse(read->value)) return Found(search, *claim);
   Finish(*search,
          absl::DataLossError("find the home of " + search->id.ToString() + ": the record " +
                              search->key + " of the global control plane is damaged"));
@@ -105,10 +114,8 @@ void Claims::OnRead(const SearchPtr& search, const StatusOr<cluster::Record>& re
 // Every outcome but success leads to another read, which shows whose write has won.
 void Claims::Create(const SearchPtr& search) {
   if (context_.global.store_recreated()) return ReadAgain(search, "it has lost writes");
-  v1::Claim claim;
-  claim.set_home(search->proposal);
   context_.global.Create(
-      Table::kState, search->key, claim.SerializeAsString(), TimeoutOf(*search),
+      Table::kState, search->key, search->proposal.Encode(), TimeoutOf(*search),
       context_.executor->Wrap<cluster::CasResult>([this, search](const cluster::CasResult& result) {
         if (result.outcome != cluster::CasOutcome::kApplied)
           return ReadAgain(search, result.detail);
@@ -118,10 +125,17 @@ void Claims::Create(const SearchPtr& search) {
 }
 
 // A claim from before a loss may be gone, and one from just after it may be the grain's second.
-void Claims::Found(const SearchPtr& search, const std::string& home) {
+void Claims::Found(const SearchPtr& search, const ClaimRecord& claim) {
   if (search->era != context_.era.get()) return Read(search);
   if (context_.global.store_recreated()) return ReadAgain(search, "it has lost writes");
-  Finish(*search, home);
+  if (Fits(claim, search->proposal)) return Finish(*search, claim);
+  const bool is_named = search->proposal.origin != ClaimRecord::Origin::kCall;
+  Finish(*search,
+         absl::FailedPreconditionError(
+             search->id.ToString() + " has " + claim.ToString() + ", but this node gives it " +
+             (is_named ? search->proposal : ClaimRecord()).ToString() +
+             ": give all nodes the same home rule and scopes, or move its state "
+             "(docs/operate/changing-datacenters.md)"));
 }
 
 void Claims::ReadAgain(const SearchPtr& search, std::string_view why) {
@@ -135,11 +149,11 @@ void Claims::ReadAgain(const SearchPtr& search, std::string_view why) {
   context_.executor->PostAfter(pause, [this, search] { Read(search); });
 }
 
-void Claims::Finish(const Search& search, const StatusOr<std::string>& home) {
-  if (home.ok()) Remember(search.id, *home);
+void Claims::Finish(const Search& search, const StatusOr<ClaimRecord>& claim) {
+  if (claim.ok()) Remember(search.id, *claim);
   --in_flight_;
   StartWaiting();
-  search.done(home);
+  claim.ok() ? search.done(claim->home) : search.done(claim.status());
 }
 
 }  // namespace quern::datacenter

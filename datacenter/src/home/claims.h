@@ -1,6 +1,6 @@
-// The homes of the grains that have no rule. The first call of such a grain creates a record in the
-// global control plane, which names a home and never changes, so it can be cached until the control
-// plane loses writes. Executor only.
+// The homes of grains. The first call of a grain without a rule creates a record in the global control
+// plane, and so does the first activation of one with a rule. It changes only with the program, so it can
+// be cached until the control plane loses writes. Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_CLAIMS_H_
 #define QUERN_DATACENTER_SRC_HOME_CLAIMS_H_
@@ -11,17 +11,13 @@
 #include <memory>
 #include <set>
 #include <string>
-#include <string_view>
 #include <unordered_map>
 
+#include "home/claim_record.h"
 #include "home/home_context.h"
 #include "quern/runtime/grain_id.h"
 
 namespace quern::datacenter {
-
-// Returns the beginning of the keys of a kind's claims in Table::kState. A dot and the escaped key of
-// the grain follow.
-std::string ClaimPrefix(std::string_view cluster, std::string_view kind);
 
 class Claims {
  public:
@@ -31,26 +27,32 @@ class Claims {
 
   // Calls `done` with the home of a grain, perhaps within this call. A grain that has none gets
   // `proposal`, unless that is empty.
-  //   NOT_FOUND           It has none. This may be out of date, like every read.
-  //   UNAVAILABLE         The global control plane has not answered in time (storage_unavailable).
-  //   RESOURCE_EXHAUSTED  kLocatesWaitingMax searches wait for their turn.
-  //   DATA_LOSS           The record cannot be parsed.
+  //   NOT_FOUND            It has none. This may be out of date, like every read.
+  //   FAILED_PRECONDITION  It has a fixed home, so another node has another home rule.
+  //   UNAVAILABLE          The global control plane has not answered in time (storage_unavailable).
+  //   RESOURCE_EXHAUSTED   kLocatesWaitingMax searches wait for their turn.
+  //   DATA_LOSS            The record cannot be parsed.
   void Find(const GrainId& id, std::string proposal, Time deadline, Done done);
+
+  // Gives a grain the claim that the rule names, unless it has one. Fails as Find(), and with:
+  //   FAILED_PRECONDITION  Its claim says that its state is elsewhere.
+  void Confirm(const GrainId& id, ClaimRecord named, Time deadline, Done done);
 
  private:
   struct Search;
   using SearchPtr = std::shared_ptr<Search>;
-  using Cache = std::unordered_map<GrainId, std::string, GrainIdHash>;
+  using Cache = std::unordered_map<GrainId, ClaimRecord, GrainIdHash>;
 
-  void Remember(const GrainId& id, const std::string& home);
+  bool Fits(const ClaimRecord& claim, const ClaimRecord& proposal) const;
+  void Remember(const GrainId& id, const ClaimRecord& claim);
   void StartWaiting();
   void Read(const SearchPtr& search);
   void OnRead(const SearchPtr& search, const StatusOr<cluster::Record>& read);
   void Create(const SearchPtr& search);
-  void Found(const SearchPtr& search, const std::string& home);
+  void Found(const SearchPtr& search, const ClaimRecord& claim);
   void ReadAgain(const SearchPtr& search, std::string_view why);
   Duration TimeoutOf(const Search& search) const;
-  void Finish(const Search& search, const StatusOr<std::string>& home);
+  void Finish(const Search& search, const StatusOr<ClaimRecord>& claim);
 
   HomeContext& context_;
   // When `recent_` is full it replaces `older_`, so the homes that are in use stay.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 #include <utility>
+#include <vector>
 
 namespace quern::datacenter {
 namespace {
@@ -90,6 +91,7 @@ void GlobalRecovery::Recover(const Eras::State& read) {
       context_.clock.Now() - sealed_->since < FromMicroseconds(read.value.lease_us())) {
     return RoundLater();
   }
+  if (sealed_.has_value() && !MayOpen(era, sealed_->since)) return RoundLater();
   seal_.Run(era, [this, era, revision = read.revision](LeaseSeal::Outcome outcome) {
     if (outcome == LeaseSeal::Outcome::kAgain) {
       sealed_.reset();
@@ -101,6 +103,16 @@ void GlobalRecovery::Recover(const Eras::State& read) {
     }
     RoundLater();
   });
+}
+
+bool GlobalRecovery::MayOpen(const Era& era, Time sealed_at) const {
+  if (context_.may_open == nullptr) return true;
+  std::vector<std::string> names;
+  names.reserve(memory_.leases().size());
+  for (const auto& [name, lease] : memory_.leases()) {
+    if (!name.empty()) names.push_back(name);
+  }
+  return context_.may_open(era, names, sealed_at);
 }
 
 void GlobalRecovery::Write(const v1::GlobalEra& record, uint64_t revision) {

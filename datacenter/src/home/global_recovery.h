@@ -1,6 +1,7 @@
 // A keeper's part in the recovery of the global control plane from lost writes (docs/internals/homes.md).
 // Once per renewal it reads the era and the own lease, and compares them with the HomeMemory. After a loss
-// it closes the next era, seals the leases, waits until the old ones have ended, and opens the era.
+// it closes the next era, seals the leases, waits until the old ones have ended and the other datacenters
+// have appeared, and opens the era.
 //
 // The keepers of all datacenters do this at the same time. A read may be stale, so each step that depends
 // on one is a compare-and-set at its revision. Executor only.
@@ -51,6 +52,7 @@ class GlobalRecovery {
   void OnEra(const Eras::State& read);
   void Close(const Era& era, const Eras::State& read);
   void Recover(const Eras::State& read);
+  bool MayOpen(const Era& era, Time sealed_at) const;
   void Write(const v1::GlobalEra& record, uint64_t revision);
   void CheckOwnLease(const Era& era);
   void ProveLoss(const Era& era, Leases::State read);

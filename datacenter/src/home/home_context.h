@@ -138,6 +138,9 @@ struct HomeContext {
   StoreRegions regions{datacenter, options};
   // The end of the latest lease that this node has got; at first, when it should have had one.
   Time leased_until = TimeAfter(clock.Now(), lease.fence_at);
+  // Returns true if a closed era may open. It gets the known datacenters, and the time when their leases were
+  // sealed. Empty: it may.
+  std::function<bool(const Era&, const std::vector<std::string>&, Time)> may_open{};
 };
 
 }  // namespace quern::datacenter

@@ -1,13 +1,14 @@
 #include "quern/datacenter/node.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 
 #include "home/global_plane_check.h"
 #include "home/loss_watch.h"
 #include "node/extension.h"
-#include "node/foreign_plane.h"
+#include "node/global_store_note.h"
 #include "node/node_options.h"
 #include "node/node_port.h"
 #include "node/schedule_port.h"
@@ -16,7 +17,9 @@
 #include "quern/cluster/internal/load_meter.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/scoped_control_plane.h"
+#include "quern/datacenter/internal/global_store_check.h"
 #include "quern/datacenter/simulated_node.h"
+#include "quern/runtime/internal/home_gate.h"
 #include "quern/runtime/system.h"
 #include "quern/support/scoped_executor.h"
 #include "registry/copied_plane.h"
@@ -62,6 +65,11 @@ class NodeImpl : public Node {
     // The executor of a cluster::Node is its I/O thread.
     static_cast<remoting::AsioIo&>(cluster_->executor()).Run([this] {
       extension_->Close();
+      if (gate_ != nullptr) {
+        gate_->Set([](const GrainId&, Duration, const auto& done) {
+          done(absl::UnavailableError("this node is no member of its cluster at present"));
+        });
+      }
       topics_.reset();
       if (schedules_ != nullptr) schedules_->Close();
       executor_->Stop();
@@ -105,6 +113,10 @@ class NodeImpl : public Node {
     extension_->Connect(*inspector_, router_.gateways(), registry_, *health);
     port_.ReportHomes(homes_->context(), extension_->node());
     ConnectSchedules();
+    if (options_.home != nullptr && options_.homes.claims_named != nullptr) {
+      gate_ = &quern::internal::HomeGate::Of(system_);
+      gate_->Set(std::bind_front(&HomeFinder::ConfirmNamed, &*finder_));
+    }
     if (options_.topics)
       topics_.emplace(options_.topics, cluster_->network(), extension_->messages(), *executor_,
                       *node.random);
@@ -113,6 +125,8 @@ class NodeImpl : public Node {
                        return meter.Percent();
                      });
     if (!simulated) mark_.emplace(options_, registry_.parts().context, own_);
+    if (!simulated && options_.global_store.is_durable)
+      note_.emplace(homes_->context(), registry_.parts().context.table);
     router_.scopes().OnView(cluster_->view());
     cluster_->ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
     registry_.Observe([this] { OnDatacenters(); });
@@ -238,6 +252,7 @@ class NodeImpl : public Node {
     if (topics_) topics_->OnView(view);
     records_->OnView(view);
     if (mark_) mark_->SetCoordinator(view.is_coordinator);
+    if (note_) note_->SetCoordinator(view.is_coordinator);
   }
 
   // A grain that became global in an upgrade runs without a term, beside those of other datacenters.
@@ -289,6 +304,7 @@ class NodeImpl : public Node {
   std::optional<RegistryMember> records_;
   std::optional<GlobalMarkWriter> mark_;
   std::optional<HomeProtocol> homes_;
+  std::optional<GlobalStoreNote> note_;
   std::optional<MirrorRepair> repair_;
   std::optional<LossWatch> losses_;
   std::optional<GlobalPlaneCheck> check_;
@@ -296,7 +312,8 @@ class NodeImpl : public Node {
   std::optional<HomeLocator> locator_;
   std::optional<GrainInspector> inspector_;
   std::optional<TopicPort> topics_;
-  std::shared_ptr<SchedulePort> schedules_;  // shared with the shards
+  std::shared_ptr<SchedulePort> schedules_;    // shared with the shards
+  quern::internal::HomeGate* gate_ = nullptr;  // of the System, if this node has set its check
 };
 
 // Completes the options for the cluster's node, and returns the extension that they now name.
@@ -315,7 +332,9 @@ StatusOr<std::shared_ptr<Extension>> Prepare(System& system, NodeOptions& option
 StatusOr<std::unique_ptr<Node>> Node::Start(System& system, NodeOptions options) {
   StatusOr<std::shared_ptr<Extension>> extension = Prepare(system, options);
   if (!extension.ok()) return extension.status();
-  if (Status own = CheckForeignPlane(options); !own.ok()) return own;
+  if (!options.global_store.is_checked) {
+    if (Status known = CheckGlobalStore(options); !known.ok()) return known;
+  }
   if (Status original = CheckCopiedPlane(options); !original.ok()) return original;
   if (Status same = CheckGlobalMark(options); !same.ok()) return same;
   if (Status current = CheckRestoredView(options); !current.ok()) return current;

@@ -4,7 +4,7 @@
 // The coordinator notes in the datacenter's own control plane which global store it uses, and how far the
 // datacenter's record has advanced there. A node compares this mark with its global control plane before
 // it joins. A mark that differs counts only while it is renewed, because the global control plane may
-// have been rebuilt or moved since.
+// have been restored since. CheckGlobalStore() has refused another id, unless an operator has accepted it.
 
 #ifndef QUERN_DATACENTER_SRC_REGISTRY_GLOBAL_MARK_H_
 #define QUERN_DATACENTER_SRC_REGISTRY_GLOBAL_MARK_H_

@@ -62,6 +62,23 @@ std::optional<uint64_t> HomeFinder::KnownTerm(const GrainId& id) const {
   return std::nullopt;
 }
 
+void HomeFinder::ConfirmNamed(const GrainId& id, Duration timeout,
+                              std::function<void(Status)> done) {
+  const HomeContext& context = homes_.context();
+  const StatusOr<std::string> named = HomeByRule(rule_, id);
+  if (!named.ok() || named->empty() || !context.options.claims_named(id.kind))
+    return done(named.status());
+  const Way way = scopes_.WayOf(id.kind, /*has_rule=*/true);
+  if (way == Way::kCallers) return done(absl::OkStatus());
+  const ClaimRecord claim{
+      *named, way == Way::kFixed ? ClaimRecord::Origin::kFixed : ClaimRecord::Origin::kRule};
+  context.executor->Post([this, id, claim, deadline = TimeAfter(context.clock.Now(), timeout),
+                          done = std::move(done)] {
+    homes_.claims().Confirm(id, claim, deadline,
+                            [done](const StatusOr<std::string>& home) { done(home.status()); });
+  });
+}
+
 std::string HomeFinder::ProposalFor(const GrainId& id) const {
   return scopes_.HostedHere(id.kind) ? homes_.context().datacenter
                                      : NearestHost(registry_, id.kind);

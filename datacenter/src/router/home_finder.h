@@ -45,6 +45,10 @@ class HomeFinder {
   //   ABORTED    Its home or its hosts are not known here yet (not_owner); ask again shortly.
   void Find(const GrainId& id, IfUnclaimed if_unclaimed, Time deadline, Done done);
 
+  // Implements HomeGate::Check: confirms the claim of a grain whose home the rule names. Fails as
+  // Claims::Confirm(). Thread-safe.
+  void ConfirmNamed(const GrainId& id, Duration timeout, std::function<void(Status)> done);
+
   // Returns true if the grain's home can fail over. Thread-safe.
   bool IsGlobal(const GrainId& id) const;
 

@@ -166,9 +166,10 @@ Status HomeLocator::CheckServed(const GrainId& id, const HomeInfo& home) const {
   if (homes_.member().Serves(home.term)) return absl::OkStatus();
   const std::string what = "locate " + id.ToString() + ": ";
   if (!context_.era.get().open) {
-    return WithReason(absl::UnavailableError(what + "the global control plane has lost writes; its "
-                                                    "recovery takes one lease"),
-                      Reason::kDcStale);
+    return WithReason(
+        absl::UnavailableError(what + "the global control plane has lost writes; its "
+                                      "recovery takes one lease, and needs all datacenters"),
+        Reason::kDcStale);
   }
   if (homes_.member().lease_ended()) {
     return WithReason(

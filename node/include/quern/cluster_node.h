@@ -293,11 +293,11 @@ struct ClusterNodeOptions {
   std::string app_version = {};
   std::vector<AppSetting> app_settings = {};  // the program's own (quern/app_setting.h)
 
-  // Names the rule `home`. Change it with each change of that rule, so that nodes notice even one that concerns
-  // few grains (docs/operate/changing-datacenters.md). QUERN_HOME_VERSION=2
+  // Names the rule `home`. A node with another name is refused, even if no existing grain would move
+  // (docs/operate/changing-datacenters.md). QUERN_HOME_VERSION=2
   std::string home_version = {};
-  // Starts although the home rule or the scope of a kind has changed, because the state was moved.
-  bool accept_new_homes = false;
+  // Accepts one change of the home rule or of scopes, whose state was moved. Its refusal names the id.
+  std::string accept_new_homes = {};
   // Start() compares the program with its stores, prints what they would refuse, and ends the process: with
   // the status 1 if there is anything. It changes nothing (docs/operate/releases.md). --check-release
   bool check_release = false;
@@ -315,6 +315,9 @@ struct ClusterNodeOptions {
   bool allow_memory_store = false;
   // Starts on a PostgreSQL with fsync off, which can lose acknowledged saves in a power failure.
   bool allow_unsynced_database = false;
+  // Accepts one new global control plane, or one recovery of it without some datacenters. The refusal or the log
+  // names the id (docs/operate/changing-datacenters.md).
+  std::string accept_global_store = {};
 };
 
 class ClusterNode {

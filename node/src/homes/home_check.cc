@@ -2,12 +2,16 @@
 
 #include <algorithm>
 #include <chrono>
+#include <numeric>
 #include <utility>
+
+#include <absl/strings/str_split.h>
 
 #include "homes/home_check_limits.h"
 #include "options/environment.h"
 #include "quern/channel/internal/grain_subscriptions.h"
 #include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/store_guard.h"
 #include "quern/cluster_node.h"
 #include "quern/runtime/internal/encoded_target.h"
 #include "quern/runtime/internal/named_kind.h"
@@ -29,20 +33,24 @@ bool HasOwnHome(const std::string& kind) {
   return kind != kHomeShardKind && topic::SubscriberOf({kind, "key"}).kind == kind;
 }
 
-std::string WithWayOut(const std::string& change) {
+std::string WithWayOut(const std::string& change, const std::string& id) {
   return change +
-         " (docs/operate/changing-datacenters.md). Then, or if no state has to move, set " +
-         OptionName("accept_new_homes") + " for one start";
+         " (docs/operate/changing-datacenters.md). Then, or if no state has to move, set "
+         "QUERN_ACCEPT_NEW_HOMES=" +
+         id;
 }
 
-std::string PlaceOfAnswer(const std::string& home) { return home.empty() ? "no datacenter" : home; }
-
-std::string MovedByRule(const ChangedAnswer& changed) {
-  return "the home rule has changed: it names " + PlaceOfAnswer(changed.now) + " for " +
-         changed.id.ToString() + ", which exists and for which " + PlaceOfAnswer(changed.before) +
-         " was named. Restore the rule, or stop all nodes and move the state with CopyStates(from, "
-         "to, {.kind = \"" +
-         changed.id.kind + "\"})";
+// Returns the first grain of an earlier format's sample whose state the program would look for elsewhere, or "".
+std::string MovedSample(const std::string& kind, const HomeNote& stored, const HomeFunction& rule,
+                        bool changes_store) {
+  for (const HomeAnswer& answer : stored.answers) {
+    for (const std::string& key : answer.keys) {
+      const GrainId id(kind, key);
+      const std::string now = AnswerOf(rule, id).value_or(answer.home);
+      if (now != answer.home || (changes_store && !now.empty())) return id.ToString();
+    }
+  }
+  return "";
 }
 
 std::string MovedByScope(const std::string& kind, const HomeNote& stored, const HomeNote& next) {
@@ -51,8 +59,7 @@ std::string MovedByScope(const std::string& kind, const HomeNote& stored, const 
   return "the scope of the kind " + kind + " has changed from " + stored.scope + " to " +
          next.scope +
          ", so its grains could start without their state. Restore the scope, or stop all nodes "
-         "and "
-         "move the state with " +
+         "and move the state with " +
          (leaves_global ? "CopyStates(global, own, " + of_kind + ", .replace = true})"
                         : "CopyStates(own, global, " + of_kind + "})") +
          (next.scope == kAutomaticScope && next.has_rule
@@ -67,22 +74,28 @@ void AddOnce(std::vector<std::string>& names, const std::string& name) {
 }  // namespace
 
 StatusOr<std::vector<std::string>> HomeRefusals(const ClusterNodeOptions& options,
-                                                cluster::ControlPlane* global, System& system) {
-  if (global == nullptr || options.accept_new_homes) return std::vector<std::string>();
-  StatusOr<HomeCheck::Result> result = HomeCheck(options, *global, system).Run();
+                                                cluster::ControlPlane* global, System& system,
+                                                const HomeStores& stores) {
+  if (global == nullptr) return std::vector<std::string>();
+  StatusOr<HomeCheck::Result> result = HomeCheck(options, *global, system, stores).Run();
   if (!result.ok()) return result.status();
+  if (AcceptsNewHomes(options, result->id)) result->refusals.clear();
   return std::move(result->refusals);
 }
 
+bool AcceptsNewHomes(const ClusterNodeOptions& options, const std::string& id) {
+  const std::vector<std::string> ids = absl::StrSplit(options.accept_new_homes, ',');
+  return std::ranges::count(ids, id) > 0;
+}
+
+// The scopes and homes of Quern's own kinds are not the program's choice.
+bool HasCheckedHomes(const std::string& kind) {
+  return IsProgramKind(kind) || (IsNamedKind(kind) && HasOwnHome(kind));
+}
+
 HomeCheck::HomeCheck(const ClusterNodeOptions& options, cluster::ControlPlane& global,
-                     System& system)
-    : options_(options),
-      global_(global),
-      existing_(options.cluster, global,
-                system.Service<cluster::internal::StoredGrains>().stores()) {
-  cluster::ControlPlane* const shared =
-      system.Service<cluster::internal::StoredGrains>().stores().global;
-  if (shared != nullptr && !options.region_state_store.empty()) existing_.AddPlane(*shared);
+                     System& system, HomeStores stores)
+    : options_(options), global_(global), stores_(std::move(stores)) {
   for (const std::string& kind : system.network_port().HostedKinds()) {
     const GrainOptions* const hosted = EncodedTarget::OptionsOfKind(system, kind);
     if (hosted == nullptr || hosted->stateless_workers > 0 || !HasOwnHome(kind)) continue;
@@ -91,49 +104,44 @@ HomeCheck::HomeCheck(const ClusterNodeOptions& options, cluster::ControlPlane& g
 }
 
 StatusOr<HomeCheck::Result> HomeCheck::Run() {
-  const StatusOr<std::map<std::string, Kind>> kinds = Read();
+  const Time deadline = TimeAfter(SystemClock().Now(), options_.join_timeout);
+  for (;; PauseThread(kHomeReadPause)) {
+    StatusOr<Result> result = RunOnce();
+    if (result.ok()) return result;
+    if (SystemClock().Now() < deadline) continue;
+    return absl::UnavailableError(OptionName("global_control_plane") +
+                                  ": cannot check whether the home rule has changed: " +
+                                  std::string(result.status().message()));
+  }
+}
+
+StatusOr<HomeCheck::Result> HomeCheck::RunOnce() {
+  StatusOr<std::map<std::string, Kind>> kinds = Read();
   if (!kinds.ok()) return kinds.status();
   for (const auto& [name, kind] : *kinds) {
     if (!kind.note.has_value()) continue;
     for (const std::string& other : kind.note->datacenters)
       is_alone_ &= other == options_.datacenter;
   }
+  if (Status read = ReadClaims(*kinds); !read.ok()) return read;
   Result result;
-  for (const auto& [name, kind] : *kinds) {
-    HomeNote next = Describe(name, kind.note);
-    if (next.scope.empty()) continue;  // the hosts of the kind report its damaged record
-    std::string change;
-    if (kind.note.has_value()) {
-      change = Compare(name, *kind.note, next);
-    } else if (kind.record.revision != 0) {
-      change =
-          "the record " + kind.record.key +
-          " of the global control plane is damaged. Make sure that the home rule and the scope "
-          "of this kind have not changed";
-    }
-    if (!change.empty()) AddOnce(result.refusals, WithWayOut(change));
-    Sample(name, kind.note.value_or(HomeNote()), !change.empty(), next);
-    if (next != kind.note)
-      result.writes.push_back({kind.record.key, next.Encode(), kind.record.revision});
+  for (auto& [name, kind] : *kinds) {
+    if (Status compared = CompareKind(name, kind, result); !compared.ok()) return compared;
   }
+  if (result.changes.empty()) return result;
+  result.id = cluster::CensusIdText(
+      std::accumulate(result.changes.begin(), result.changes.end(), uint64_t{0}));
+  for (std::string& refusal : result.refusals) refusal = WithWayOut(refusal, result.id);
   return result;
 }
 
 // Returns the kinds that have a record, and those that are hosted here.
 StatusOr<std::map<std::string, HomeCheck::Kind>> HomeCheck::Read() const {
   const std::string prefix = HomeNote::KeyOf(options_.cluster, "");
-  const Time deadline = TimeAfter(SystemClock().Now(), options_.join_timeout);
   const Duration timeout = std::min(kHomeCheckTimeout, options_.join_timeout);
-  StatusOr<std::vector<cluster::Record>> records;
-  for (;; PauseThread(kHomeReadPause)) {
-    records = BlockFor<std::vector<cluster::Record>>(
-        timeout, [&](auto done) { global_.List(cluster::Table::kControl, prefix, timeout, done); });
-    if (records.ok()) break;
-    if (SystemClock().Now() < deadline) continue;
-    return absl::UnavailableError(OptionName("global_control_plane") +
-                                  ": cannot check whether the home rule has changed: " +
-                                  std::string(records.status().message()));
-  }
+  const auto records = BlockFor<std::vector<cluster::Record>>(
+      timeout, [&](auto done) { global_.List(cluster::Table::kControl, prefix, timeout, done); });
+  if (!records.ok()) return records.status();
   std::map<std::string, Kind> kinds;
   for (const auto& [kind, scope] : scopes_)
     kinds[kind].record.key = HomeNote::KeyOf(options_.cluster, kind);
@@ -155,86 +163,112 @@ HomeNote HomeCheck::Describe(const std::string& kind, const std::optional<HomeNo
   next.has_rule = options_.home != nullptr && next.scope != kDatacenterScope;
   next.version = next.has_rule ? options_.home_version : "";
   AddOnce(next.datacenters, options_.datacenter);
+  if (stored.has_value() && (stored->scope != next.scope || stored->has_rule != next.has_rule))
+    next.settled.clear();
   return next;
 }
 
-// Running nodes sample only the keys that are called, so each datacenter adds its stored ones once.
-void HomeCheck::Sample(const std::string& kind, const HomeNote& stored, bool is_changed,
-                       HomeNote& next) {
-  if (is_changed && !options_.accept_new_homes) return;
-  const auto add = [&](const std::string& key) {
-    const GrainId id(kind, key);
-    if (const auto home = AnswerOf(options_.home, id)) next.Add(id, *home);
-  };
-  const bool begins_again = is_changed || !next.has_rule || next.scope != stored.scope;
-  if (begins_again) {
+// A program that never had a rule reads no grains of a kind once its datacenter is settled.
+Status HomeCheck::ReadClaims(std::map<std::string, Kind>& kinds) const {
+  bool has_rule = options_.home != nullptr;
+  std::vector<std::string> listed;
+  for (const auto& [name, kind] : kinds) {
+    has_rule |= kind.note.has_value() && kind.note->has_rule;
+    const HomeNote next = Describe(name, kind.note);
+    if (!HasCheckedHomes(name) || next.scope.empty() || next.scope == kDatacenterScope) continue;
+    if (!next.left_in.empty() || std::ranges::count(next.settled, options_.datacenter) == 0)
+      listed.push_back(name);
+  }
+  if (has_rule) listed = {""};  // kinds that are hosted after the start have no record
+  for (const std::string& kind : listed) {
+    auto claims = ListClaims(global_, options_.cluster, kind);
+    if (!claims.ok()) return claims.status();
+    for (auto& [name, of_kind] : *claims) kinds[name].claims = std::move(of_kind);
+  }
+  return absl::OkStatus();
+}
+
+Status HomeCheck::CompareKind(const std::string& name, Kind& kind, Result& result) const {
+  HomeNote next = Describe(name, kind.note);
+  HomeChanges changes{.earlier = kind.note.has_value() ? next.changes : kind.record.revision};
+  std::string change;
+  if (kind.note.has_value()) {
+    change = CompareNotes(name, *kind.note, next);
+    result.changes_scope |= kind.note->scope != next.scope;
+  } else if (kind.record.revision != 0 && !next.scope.empty()) {  // only its hosts can replace it
+    change = "the record " + kind.record.key +
+             " of the global control plane is damaged. Make sure that the home rule and the scope "
+             "of this kind have not changed";
+  }
+  if (!change.empty()) changes.Add({name, ""}, next.scope + change, [&] { return change; });
+  if (HasCheckedHomes(name) && next.scope != kDatacenterScope) {
+    if (Status compared = CompareGrains(name, kind, next, changes, result); !compared.ok())
+      return compared;
+  }
+  if (!changes.fingerprints.empty()) {
+    AddOnce(result.refusals, changes.first);
+    result.changes.merge(changes.fingerprints);
+    ++next.changes;
+  }
+  if (!change.empty() || (kind.note.has_value() && kind.note->scope != next.scope)) {
     next.answers.clear();
     next.sampled_by.clear();
   }
-  if (!next.has_rule || std::ranges::count(next.sampled_by, options_.datacenter) > 0) return;
-  for (const HomeAnswer& answer : stored.answers) std::ranges::for_each(answer.keys, add);
-  std::ranges::for_each(existing_.Of(kind).keys, add);
-  next.sampled_by.push_back(options_.datacenter);
+  if (!next.scope.empty() && next != kind.note)
+    result.notes.push_back({kind.record.key, next.Encode(), kind.record.revision});
+  return absl::OkStatus();
 }
 
-std::string HomeCheck::Compare(const std::string& kind, const HomeNote& stored,
-                               const HomeNote& next) {
-  if (stored.scope != kDatacenterScope && next.scope != kDatacenterScope) {
-    if (std::string change = CompareAnswers(kind, stored); !change.empty()) return change;
+// An import adds states without claims, so each start with a rule that can fix homes reads the states.
+Status HomeCheck::CompareGrains(const std::string& name, Kind& kind, HomeNote& next,
+                                HomeChanges& changes, Result& result) const {
+  const std::string& own = options_.datacenter;
+  const bool is_settled = std::ranges::count(next.settled, own) > 0;
+  const bool changes_scope = kind.note.has_value() && kind.note->scope != next.scope;
+  KindHomes homes({name, options_.home, next.scope, own, is_alone_, is_settled, changes_scope},
+                  stores_, kind.claims, changes);
+  homes.CompareClaims();
+  if (!next.left_in.empty() && next.left_in != own) {
+    if (Status found = homes.FindLeftIn(std::exchange(next.left_in, "")); !found.ok()) return found;
   }
-  // The scopes of Quern's own kinds are not the program's choice.
-  if (stored.scope != next.scope && (IsProgramKind(kind) || IsNamedKind(kind))) {
-    if (std::string change = CompareScopes(kind, stored, next); !change.empty()) return change;
+  if (!next.scope.empty() && (!is_settled || (next.has_rule && next.scope == kAutomaticScope))) {
+    if (Status compared = homes.CompareStates(); !compared.ok()) return compared;
+    next.left_in = homes.has_left_states() ? own : "";
+    if (homes.has_left_states()) {
+      std::erase(next.settled, own);
+    } else {
+      AddOnce(next.settled, own);
+    }
+  }
+  for (const std::string& key : homes.rewritten()) {
+    const StoredClaim& stored = kind.claims.at(key);
+    result.claims.push_back({datacenter::ClaimRecord::KeyOf(options_.cluster, {name, key}),
+                             stored.claim.Encode(), stored.revision});
+  }
+  return absl::OkStatus();
+}
+
+std::string HomeCheck::CompareNotes(const std::string& kind, const HomeNote& stored,
+                                    const HomeNote& next) const {
+  const bool changes_scope = stored.scope != next.scope && HasCheckedHomes(kind);
+  // The first activation takes over the state in its own datacenter, which is enough if there is no other.
+  const bool is_taken_over =
+      is_alone_ && (stored.scope == kDatacenterScope || next.scope == kGlobalScope);
+  if (stored.scope == kDatacenterScope || next.scope == kDatacenterScope)
+    return changes_scope && !is_taken_over ? MovedByScope(kind, stored, next) : "";
+  const std::string moved =
+      MovedSample(kind, stored, options_.home, changes_scope && !is_taken_over);
+  if (!moved.empty()) {
+    return "the home rule or a scope has changed for " + moved +
+           ". Restore the program, or stop all nodes and move the state with CopyStates(from, to, "
+           "{.kind = \"" +
+           kind + "\"})";
   }
   if (!stored.has_rule || !next.has_rule || stored.version == next.version) return "";
   return OptionName("home_version") + " has changed from \"" + stored.version + "\" to \"" +
          next.version +
          "\". Restore the rule and its version, or stop all nodes and move the state of the grains "
          "that get another home with CopyStates()";
-}
-
-// Without a rule every answer was "", so all existing grains serve as the sample.
-std::string HomeCheck::CompareAnswers(const std::string& kind, const HomeNote& stored) {
-  if (stored.has_rule) {
-    const std::optional<ChangedAnswer> changed = FindChangedAnswer(kind, stored, options_.home);
-    return changed.has_value() ? MovedByRule(*changed) : "";
-  }
-  if (options_.home == nullptr) return "";
-  if (const auto named = FindNamed(kind, stored, "")) return MovedByRule(*named);
-  const Status& complete = existing_.Of(kind).complete;
-  if (complete.ok()) return "";
-  return "the program has got a home rule, and this node cannot tell whether that moves existing "
-         "grains: " +
-         std::string(complete.message()) +
-         ". Remove the rule, or stop all nodes and move the state of those grains with "
-         "CopyStates()";
-}
-
-std::string HomeCheck::CompareScopes(const std::string& kind, const HomeNote& stored,
-                                     const HomeNote& next) {
-  // The first activation takes over the state in its own datacenter, which is enough if there is no other.
-  const bool is_taken_over =
-      is_alone_ && (stored.scope == kDatacenterScope || next.scope == kGlobalScope);
-  const bool is_or_was_local = stored.scope == kDatacenterScope || next.scope == kDatacenterScope;
-  // kAutomatic and kGlobal differ only for the grains that the rule names.
-  const bool hides_state =
-      (is_or_was_local && !is_taken_over) ||
-      (options_.home != nullptr &&
-       FindNamed(kind, stored, is_taken_over ? options_.datacenter : "").has_value());
-  return hides_state ? MovedByScope(kind, stored, next) : "";
-}
-
-std::optional<ChangedAnswer> HomeCheck::FindNamed(const std::string& kind, const HomeNote& stored,
-                                                  const std::string& except) {
-  std::set<std::string> keys = existing_.Of(kind).keys;
-  for (const HomeAnswer& answer : stored.answers)
-    keys.insert(answer.keys.begin(), answer.keys.end());
-  for (const std::string& key : keys) {
-    GrainId id(kind, key);
-    std::string home = AnswerOf(options_.home, id).value_or("");
-    if (!home.empty() && home != except) return ChangedAnswer{std::move(id), "", std::move(home)};
-  }
-  return std::nullopt;
 }
 
 }  // namespace quern::internal

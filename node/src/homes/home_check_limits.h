@@ -10,18 +10,12 @@
 
 namespace quern::internal {
 
-// The keys that are kept for each answer of the home rule, per kind.
-inline constexpr size_t kSampledKeysMax = 32;
-// The different answers that are kept per kind.
-inline constexpr size_t kSampledAnswersMax = 64;
-// The kinds that one node samples.
-inline constexpr size_t kSampledKindsMax = 1024;
-// The records that a start reads from a control plane to find existing grains.
-inline constexpr size_t kListedRecordsMax = 100'000;
-// The states of one kind that a start reads from a database.
-inline constexpr size_t kListedStatesMax = 10'000;
-// The time for one request of the check, and for the listing of one control plane.
+// The time for one request of the check.
 inline constexpr Duration kHomeCheckTimeout = std::chrono::seconds(5);
+// The time for one listing of claims or states. After that, a control plane is read in pages.
+inline constexpr Duration kHomeListTimeout = std::chrono::seconds(20);
+// The claims that a start writes at once.
+inline constexpr size_t kClaimWritesMax = 256;
 
 }  // namespace quern::internal
 

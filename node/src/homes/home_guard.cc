@@ -1,166 +1,121 @@
 #include "homes/home_guard.h"
 
+#include <algorithm>
 #include <chrono>
 #include <future>
+#include <memory>
+#include <string>
 #include <utility>
-#include <vector>
 
 #include "homes/home_check_limits.h"
 #include "options/environment.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/internal/typed_records.h"
 #include "quern/cluster_node.h"
+#include "quern/datacenter/internal/global_store_check.h"
+#include "quern/runtime/internal/cause.h"
+#include "quern/support/url.h"
 
 namespace quern::internal {
 namespace {
 
-// The pause between two rounds of writes of one node's sample.
-constexpr Duration kSamplePause = std::chrono::seconds(1);
-// A stop may wait for the requests of one round.
-constexpr Duration kSampleTimeout = std::chrono::seconds(2);
 // Nodes that start together lose some of their writes to each other.
-constexpr int kRecordAttemptsMax = 8;
+constexpr int kRecordAttemptsMin = 8;
+constexpr Duration kRecordPause = std::chrono::milliseconds(20);
+
+// An activation or another start may have written the same value since the check, which is as good.
+std::future<Status> BeginWrite(cluster::ControlPlane& plane, cluster::Table table,
+                               const cluster::Record& record) {
+  const auto answer = std::make_shared<std::promise<Status>>();
+  std::future<Status> result = answer->get_future();
+  const auto on_written = [&plane, table, record, answer](const cluster::CasResult& cas) {
+    if (cas.outcome == cluster::CasOutcome::kApplied) return answer->set_value(absl::OkStatus());
+    const Status failed = absl::UnavailableError(OptionName("global_control_plane") +
+                                                 ": cannot record the home rule: " + cas.detail);
+    plane.Get(table, record.key, kHomeCheckTimeout,
+              [value = record.value, answer, failed](const StatusOr<cluster::Record>& read) {
+                answer->set_value(read.ok() && read->value == value ? Status() : failed);
+              });
+  };
+  cluster::internal::WriteRecord(plane, table, record.key, record.value, record.revision,
+                                 kHomeCheckTimeout, on_written);
+  return result;
+}
 
 }  // namespace
 
-HomeGuard::~HomeGuard() {
-  if (thread_ == nullptr) return;
-  thread_->Run([this] {
-    if (!std::exchange(is_recorded_, false)) return;
-    // Nodes that stop together lose writes to each other.
-    const Time deadline = TimeAfter(SystemClock().Now(), kSampleTimeout);
-    for (int attempt = 0; attempt < kRecordAttemptsMax && SystemClock().Now() < deadline;
-         ++attempt) {
-      if (Flush().ok()) return;
-    }
-  });
-  thread_->Stop();
+Status ConfirmGlobalStore(const ClusterNodeOptions& options, const cluster::NodeOptions& node,
+                          cluster::ControlPlane& global) {
+  datacenter::NodeOptions checked;
+  checked.cluster = node;
+  checked.global = &global;
+  checked.global_store.accepted_id = options.accept_global_store;
+  checked.global_store.place = support::HideSecrets(options.global_control_plane);
+  if (options.system.state_store == nullptr && options.region_state_store.empty()) {
+    checked.global_store.states_in =
+        options.global_state_store.empty() ? "the global control plane" : "a database";
+  }
+  Status status = datacenter::CheckGlobalStore(checked);
+  if (status.ok()) return status;
+  const std::string option = CauseDetail(status, ErrorCause::kOption).value_or("control_plane");
+  return {status.code(), OptionName(option) + ": " + std::string(status.message())};
 }
 
 Status HomeGuard::Check(cluster::ControlPlane* global, System& system) {
   if (global == nullptr) return absl::OkStatus();
   global_ = global;
-  check_.emplace(options_, *global, system);
-  if (Status same = Compare(); !same.ok()) return same;
-  if (options_.accept_new_homes) {
-    logger_.Log(LogLevel::kWarn,
-                "this start accepts any change of the home rule or of a scope; remove the setting "
-                "before the next release",
-                {{"option", OptionName("accept_new_homes")}, {"changes", result_.refusals.size()}});
-  }
-  if (options_.home == nullptr) return absl::OkStatus();
-  auto thread = remoting::AsioIo::Start({.name = "quern-homes", .spin = Duration::zero()});
-  if (thread.ok()) thread_.swap(*thread);
-  return thread.status();
+  check_.emplace(options_, *global, system,
+                 HomeStores::Of(system.Service<cluster::internal::StoredGrains>()));
+  return Compare();
 }
 
 Status HomeGuard::Compare() {
   StatusOr<HomeCheck::Result> result = check_->Run();
   if (!result.ok()) return result.status();
   result_ = *std::move(result);
-  if (result_.refusals.empty() || options_.accept_new_homes) return absl::OkStatus();
+  if (std::ranges::includes(accepted_, result_.changes)) return absl::OkStatus();
+  if (AcceptsNewHomes(options_, result_.id)) {
+    accepted_ = result_.changes;
+    logger_.Log(LogLevel::kWarn, "this start accepts a change of the home rule or of a scope",
+                {{"id", result_.id}, {"changes", result_.changes.size()}});
+    return absl::OkStatus();
+  }
   const size_t others = result_.refusals.size() - 1;
   return absl::FailedPreconditionError(
       result_.refusals.front() +
       (others == 0 ? "" : "; --check-release lists " + std::to_string(others) + " more"));
 }
 
-HomeFunction HomeGuard::Watch(HomeFunction rule) {
-  if (rule == nullptr) return nullptr;
-  return [this, rule = std::move(rule)](const GrainId& id) {
-    std::string home = rule(id);
-    if (sample_.Offer(id, home) && thread_ != nullptr) thread_->Post([this] { FlushSoon(); });
-    return home;
-  };
-}
-
-// A node that serves is not ended for records that it cannot write. The next start writes them.
+// The claims are written first, because the notes say that they are complete.
 Status HomeGuard::Record() {
   if (!check_.has_value()) return absl::OkStatus();
   const Time deadline = TimeAfter(SystemClock().Now(), options_.join_timeout);
-  Status written = WriteRecords();
-  for (int attempt = 1;
-       !written.ok() && attempt < kRecordAttemptsMax && SystemClock().Now() < deadline; ++attempt) {
-    written = Compare();
-    if (absl::IsFailedPrecondition(written)) return written;
-    if (written.ok()) written = WriteRecords();
+  // Until this node joined, the others have saved under the former scope.
+  Status status = result_.changes_scope ? Compare() : absl::OkStatus();
+  for (int attempt = 1; status.ok(); ++attempt) {
+    status = Write(cluster::Table::kState, result_.claims);
+    if (status.ok()) status = Write(cluster::Table::kControl, result_.notes);
+    if (status.ok() || (attempt >= kRecordAttemptsMin && SystemClock().Now() >= deadline)) break;
+    PauseThread(kRecordPause);
+    status = Compare();
   }
   check_.reset();
   result_ = {};
-  if (!written.ok()) {
-    logger_.Log(LogLevel::kWarn,
-                "the home rule and the scopes are not recorded, so a change may not be noticed",
-                {{"why", written}});
-  }
-  if (thread_ == nullptr) return absl::OkStatus();
-  thread_->Post([this] {
-    is_recorded_ = true;
-    FlushSoon();
-  });
-  return absl::OkStatus();
+  accepted_.clear();
+  return status;
 }
 
 // The writes run together, because each takes a round trip to another site.
-Status HomeGuard::WriteRecords() {
-  std::vector<std::future<cluster::CasResult>> results;
-  for (const cluster::Record& record : result_.writes) {
-    const auto answer = std::make_shared<std::promise<cluster::CasResult>>();
-    results.push_back(answer->get_future());
-    cluster::internal::WriteRecord(
-        *global_, cluster::Table::kControl, record.key, record.value, record.revision,
-        kHomeCheckTimeout, [answer](cluster::CasResult cas) { answer->set_value(std::move(cas)); });
+Status HomeGuard::Write(cluster::Table table, const std::vector<cluster::Record>& records) {
+  for (size_t next = 0; next < records.size();) {
+    std::vector<std::future<Status>> results;
+    for (; next < records.size() && results.size() < kClaimWritesMax; ++next)
+      results.push_back(BeginWrite(*global_, table, records[next]));
+    Status written;
+    for (std::future<Status>& result : results) written.Update(result.get());
+    if (!written.ok()) return written;
   }
-  Status written;
-  for (std::future<cluster::CasResult>& result : results) {
-    const cluster::CasResult cas = result.get();
-    if (cas.outcome == cluster::CasOutcome::kApplied) continue;
-    written =
-        absl::UnavailableError("the global control plane has not taken a record: " + cas.detail);
-  }
-  return written;
-}
-
-void HomeGuard::FlushSoon() {
-  if (!is_recorded_ || std::exchange(is_pausing_, true)) return;
-  Flush().IgnoreError();  // the next round repeats it
-  thread_->PostAfter(kSamplePause, [this] {
-    is_pausing_ = false;
-    if (sample_.HasChanged()) FlushSoon();
-  });
-}
-
-Status HomeGuard::Flush() {
-  Status flushed;
-  for (const auto& [kind, sample] : sample_.TakeChanged()) {
-    if (flushed.ok()) flushed = AddAnswers(kind, sample);
-    if (!flushed.ok()) sample_.MarkChanged(kind);
-  }
-  return flushed;
-}
-
-Status HomeGuard::AddAnswers(const std::string& kind, const HomeNote& sample) {
-  StatusOr<cluster::Record> record =
-      ReadControl(*global_, HomeNote::KeyOf(options_.cluster, kind), kSampleTimeout);
-  if (!record.ok()) return record.status();
-  StatusOr<HomeNote> note = HomeNote::Parse(record->value);
-  if (!note.ok() || note->scope == kDatacenterScope) return absl::OkStatus();
-  if (!note->has_rule || note->version != options_.home_version ||
-      FindChangedAnswer(kind, *note, options_.home).has_value()) {
-    if (!contradicted_.insert(kind).second) return absl::OkStatus();
-    logger_.Log(
-        LogLevel::kWarn,
-        "another node has recorded another home rule; until all nodes have the same, a grain "
-        "for which the rules differ can have two owners",
-        {{"kind", kind}});
-    return absl::OkStatus();
-  }
-  bool changed = false;
-  for (const HomeAnswer& answer : sample.answers) {
-    for (const std::string& key : answer.keys) changed |= note->Add({kind, key}, answer.home);
-  }
-  if (!changed) return absl::OkStatus();
-  record->value = note->Encode();
-  return WriteControl(*global_, *record, kSampleTimeout);
+  return absl::OkStatus();
 }
 
 }  // namespace quern::internal

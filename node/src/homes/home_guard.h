@@ -1,73 +1,57 @@
-// Refuses the start of a node whose home rule or scopes would hide state, and keeps the records up to date
-// by which later starts notice that (docs/internals/homes.md). Without datacenters it does nothing.
+// Refuses the start of a node whose home rule or scopes would hide state, and writes the records by which
+// other nodes and later starts notice that (docs/internals/homes.md). Without datacenters it does nothing.
 //
 //   Status status = guard.Check(global, system);
-//   node_options.home = guard.Watch(node_options.home);
 //   ..                                                   // the node joins
 //   status = guard.Record();
 //
-// Owner only. The options, the logger and the plane must outlive it, and it must outlive the System.
+// Owner only. The options, the logger and the plane must outlive it.
 
 #ifndef QUERN_NODE_SRC_HOMES_HOME_GUARD_H_
 #define QUERN_NODE_SRC_HOMES_HOME_GUARD_H_
 
-#include <memory>
+#include <cstdint>
 #include <optional>
 #include <set>
-#include <string>
+#include <vector>
 
-#include "homes/answer_sample.h"
 #include "homes/home_check.h"
-#include "quern/remoting/asio_io.h"
+#include "quern/datacenter/node.h"
 #include "quern/runtime/logger.h"
 
 namespace quern::internal {
+
+// Calls datacenter::CheckGlobalStore() for a node with these options. Call it before any store is opened, so that a
+// refused start changes none. Blocks the thread.
+Status ConfirmGlobalStore(const ClusterNodeOptions& options, const cluster::NodeOptions& node,
+                          cluster::ControlPlane& global);
 
 class HomeGuard {
  public:
   HomeGuard(const ClusterNodeOptions& options, Logger& logger)
       : options_(options), logger_(logger) {}
-  // Stores the answers that are still pending. Blocks the thread.
-  ~HomeGuard();
-  HomeGuard(const HomeGuard&) = delete;
-  HomeGuard& operator=(const HomeGuard&) = delete;
 
   // Compares the program with the records, and writes nothing. `system` hosts the kinds. Blocks the thread.
   //   FAILED_PRECONDITION  The rule or a scope has changed. The message names the way out.
-  //   UNAVAILABLE          The global control plane has not answered.
+  //   UNAVAILABLE          A store has not answered.
   Status Check(cluster::ControlPlane* global, System& system);
 
-  // Returns a rule with the same answers, which also samples them. It never waits for a request.
-  HomeFunction Watch(HomeFunction rule);
-
-  // Writes the records, and begins to add the sampled answers to them. Call it after the join, so that a
-  // start that fails for another reason leaves none. Blocks the thread.
-  //   FAILED_PRECONDITION  Another program has been recorded since Check().
+  // Writes the records. Call it after the join, so that a start that fails for another reason leaves none.
+  // Blocks the thread. Fails as Check(), which it repeats if the records have changed since.
   Status Record();
 
  private:
   // Runs the check, and keeps its result.
   Status Compare();
-  Status WriteRecords();
-
-  // These run on the thread.
-  void FlushSoon();
-  Status Flush();
-  Status AddAnswers(const std::string& kind, const HomeNote& sample);
+  Status Write(cluster::Table table, const std::vector<cluster::Record>& records);
 
   const ClusterNodeOptions& options_;
   Logger& logger_;
   cluster::ControlPlane* global_ = nullptr;
   std::optional<HomeCheck> check_;  // from Check() until Record()
   HomeCheck::Result result_;
-  AnswerSample sample_;
-
-  // Used by the thread only.
-  bool is_recorded_ = false;
-  bool is_pausing_ = false;
-  std::set<std::string> contradicted_;  // the kinds whose record has another rule
-
-  std::unique_ptr<remoting::AsioIo> thread_;  // null without a rule
+  std::set<uint64_t>
+      accepted_;  // fingerprints; a write that was interrupted leaves some of these changes
 };
 
 }  // namespace quern::internal

@@ -23,10 +23,10 @@ inline constexpr std::string_view kAutomaticScope = "kAutomatic";
 inline constexpr std::string_view kDatacenterScope = "kDatacenter";
 inline constexpr std::string_view kGlobalScope = "kGlobal";
 
-// Keys for which the rule has given one answer.
+// Keys for which the rule has given one answer. Earlier formats have these in place of claims.
 struct HomeAnswer {
   std::string home;
-  std::vector<std::string> keys;  // ascending by SampleRank()
+  std::vector<std::string> keys;
 
   bool operator==(const HomeAnswer&) const = default;
 };
@@ -40,34 +40,22 @@ struct HomeNote {
   static StatusOr<HomeNote> Parse(std::string_view bytes);
   std::string Encode() const;
 
-  // Adds a key to the sample, which keeps those of the lowest ranks. Returns true if that has changed.
-  bool Add(const GrainId& id, const std::string& home);
-
   bool operator==(const HomeNote&) const = default;
 
   std::string scope = {};
   bool has_rule = false;
   std::string version = {};                   // ClusterNodeOptions::home_version
   std::vector<std::string> datacenters = {};  // whose nodes have started with this record
-  std::vector<std::string> sampled_by = {};   // those that have added the keys in their stores
+  std::vector<std::string> sampled_by = {};   // only earlier formats add to these two
   std::vector<HomeAnswer> answers = {};
+  uint64_t changes = 0;  // those that were accepted
+  // The datacenters whose stores have no state of a global grain that other datacenters would miss.
+  std::vector<std::string> settled = {};
+  std::string left_in = {};  // the datacenter that has such states, from when it was the only one
 };
-
-// Returns the rank of a key. All nodes keep the lowest ones, so their samples converge (bottom-k sampling).
-inline uint64_t SampleRank(const GrainId& id) { return StableHash(id, 0); }
 
 // Returns the answer of the rule: "" without a rule, and nothing if it throws.
 std::optional<std::string> AnswerOf(const HomeFunction& rule, const GrainId& id);
-
-struct ChangedAnswer {
-  GrainId id;
-  std::string before;
-  std::string now;
-};
-
-// Returns a key of the sample for which `rule` gives another answer, if there is one.
-std::optional<ChangedAnswer> FindChangedAnswer(const std::string& kind, const HomeNote& note,
-                                               const HomeFunction& rule);
 
 }  // namespace quern::internal
 

@@ -156,7 +156,10 @@ StatusOr<size_t> ReleaseReport::Write(const Plane& own, const Plane& global) {
   }
   if (!has_datacenters) return refusals_;
   const StatusOr<cluster::ControlPlane*> plane = Visit(global);
-  const auto refusals = plane.ok() ? HomeRefusals(options_, *plane, *system_) : plane.status();
+  HomeStores listed;
+  if (stores_.size() == 2) listed = {.own = stores_[0].for_each, .global = stores_[1].for_each};
+  const auto refusals =
+      plane.ok() ? HomeRefusals(options_, *plane, *system_, listed) : plane.status();
   if (!refusals.ok()) return refusals.status();
   out_ << "the home rule and the scopes\n";
   for (const std::string& text : *refusals) Refuse(text);

@@ -13,6 +13,7 @@
 #include "grain/record_write.h"
 #include "grain/store_call.h"
 #include "messaging/handler_error.h"
+#include "quern/runtime/internal/home_gate.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/logger.h"
 #include "quern/support/backoff.h"
@@ -76,6 +77,21 @@ class ActivationLimit : private TimerNode {
   bool passed_ = false;
 };
 
+// This is no StoreCall, because an outage of the global control plane must not slow down the own store.
+Status PassHomeGate(Activation& activation) {
+  const HomeGate& gate = activation.services().home_gate();
+  if (!gate.is_set() || activation.kind().options.stateless_workers > 0) return absl::OkStatus();
+  const Duration timeout = activation.kind().options.state_timeout;
+  const Time deadline =
+      TimeAfter(TimeAfter(activation.services().clock().Now(), timeout), kStoreGrace);
+  CallbackWait<bool> answer;
+  gate.Pass(activation.grain_id(), timeout, [done = answer.callback()](const Status& status) {
+    done(status.ok() ? StatusOr<bool>(true) : status);
+  });
+  if (answer.Wait(deadline) == Waiter::Outcome::kWoken) return answer.Take().status();
+  return absl::UnavailableError("its node has stopped before the home of the grain was confirmed");
+}
+
 }  // namespace
 
 Status GrainObject::Activate(Turn& turn) {
@@ -121,6 +137,10 @@ Status GrainObject::TryToActivate(Turn& turn, Time until) {
   refused_ = false;
   if (!activation_.MayServe()) return activation_.FencedError(activation_.Path());
   if (Status made = Construct(turn); !made.ok()) return made;
+  // A grain with a fixed home passes only if it has no state, so that it outlasts the global control plane.
+  if (record() == nullptr || activation_.epoch().home_term != 0) {
+    if (Status passed = PassHomeGate(activation_); !passed.ok()) return passed;
+  }
   if (record() != nullptr) {
     Status claimed = activation_.RunGuarded(
         turn, "its State", [&](Context& context) { return ClaimState(context.system()); });
@@ -174,6 +194,9 @@ Status GrainObject::ClaimState(System& system) {
     kind.state_store->Claim(id, *epoch, timeout, std::move(done));
   });
   if (!claimed.ok()) return claimed.status();
+  if (!claimed->exists && activation_.epoch().home_term == 0) {
+    if (Status passed = PassHomeGate(activation_); !passed.ok()) return passed;
+  }
   // A program's store may pass on the answer of one of Quern's.
   claimed->keeps_rows = claimed->keeps_rows && kind.state_store->row_store() != nullptr;
   return record()->Load(*this, *std::move(claimed));

@@ -15,6 +15,7 @@
 #include "network/node_lease.h"
 #include "network/own_addresses.h"
 #include "network/router_slot.h"
+#include "quern/runtime/internal/home_gate.h"
 
 namespace quern::internal {
 
@@ -24,6 +25,7 @@ class NetworkServices : public CellServices {
   RouterSlot& router() { return router_; }
   NodeLease& lease() { return lease_; }
   HomeLeases& home_leases() { return home_leases_; }
+  HomeGate& home_gate() { return home_gate_; }
   EpochGuard& sender_epochs() { return sender_epochs_; }
   ActorKinds& actor_kinds() { return actor_kinds_; }
   TravelledApis& travelled_apis() { return travelled_apis_; }
@@ -49,6 +51,7 @@ class NetworkServices : public CellServices {
   KindsElsewhere kinds_elsewhere_;
   std::atomic<bool> retires_records_{true};
   std::atomic<uint64_t> ask_numbers_{0};  // given out so far
+  HomeGate home_gate_;
 };
 
 }  // namespace quern::internal

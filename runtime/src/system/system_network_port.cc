@@ -10,11 +10,14 @@
 #include "network/codec_scope.h"
 #include "network/hosted_options.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/system.h"
 #include "system/actor_refs.h"
 #include "system/inbound_message.h"
 #include "system/system_core.h"
 
 namespace quern::internal {
+
+HomeGate& HomeGate::Of(System& system) { return system.core()->home_gate(); }
 
 void SystemNetworkPort::SetRouter(MessageRouter* router) { core_.router().Set(router); }
 

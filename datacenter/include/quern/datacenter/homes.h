@@ -58,6 +58,9 @@ struct HomeOptions {
   std::string store_region = {};
   // That value by datacenter, where their leases may be out of date after a migration.
   std::map<std::string, std::string> store_regions = {};
+  // Returns true for the kinds whose grains get a claim even if the rule names their home. Such a grain then
+  // starts only where its claim says. Empty: there are none.
+  std::function<bool(const std::string& kind)> claims_named = {};
 };
 
 // A home as one node knows it.

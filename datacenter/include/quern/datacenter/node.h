@@ -42,6 +42,16 @@ namespace quern::datacenter {
 // worker.
 using HomeRule = std::function<std::string(const GrainId&)>;
 
+// A datacenter notes which global control plane it uses, and refuses any other.
+struct GlobalStoreOptions {
+  std::string accepted_id = {};  // as ClusterNodeOptions::accept_global_store
+  std::string place = {};        // its address without secrets, which stands for an empty store
+  // The sort of store that has the global states. The first datacenters must agree on it. Empty: any.
+  std::string states_in = {};
+  bool is_durable = true;   // false: each run has a new one, so none is noted
+  bool is_checked = false;  // the caller has compared it with the note
+};
+
 struct NodeOptions {
   cluster::NodeOptions cluster;             // `datacenter` is required
   cluster::ControlPlane* global = nullptr;  // required; outlives the node
@@ -55,14 +65,14 @@ struct NodeOptions {
   // the node. Its losses count as well, and it is usable again after a recovery.
   cluster::ControlPlane* global_states = nullptr;
   uint32_t final_level = 0;  // as ClusterNodeOptions::final_level
+  GlobalStoreOptions global_store{};
 };
 
 class Node {
  public:
   // Starts the node like cluster::Node::Start(). Also waits until this datacenter's record is in
   // the global control plane. ALREADY_EXISTS: another cluster runs with the name of this datacenter.
-  // FAILED_PRECONDITION: its running nodes use another global control plane, or this one belongs to
-  // another system.
+  // FAILED_PRECONDITION: the datacenter has used another global control plane, or running nodes do.
   static StatusOr<std::unique_ptr<Node>> Start(System& system, NodeOptions options);
 
   virtual ~Node() = default;
