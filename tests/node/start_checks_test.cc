@@ -7,10 +7,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../cluster/nats/collected_log.h"
 #include "../cluster/nats_test_server.h"
 #include "quern/channel/jetstream_store.h"
 #include "quern/channel/topics.h"
 #include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/keys.h"
 #include "quern/cluster_node.h"
 #include "quern/quern.h"
 
@@ -151,6 +153,166 @@ TEST_F(StartChecksTest, ASecondGlobalControlPlaneIsRefusedWhileAnotherDatacenter
 
 int Add(const ClusterNodeOptions& options, int more) {
   return ClusterNode::Start(options).value()->Grain<TallyApi>("t").Ask(more, 60s).value();
+}
+
+// Returns the id that a refusal or a log offers.
+std::string IdIn(const std::string& text,
+                 const std::string& setting = "QUERN_ACCEPT_GLOBAL_STORE=") {
+  const size_t at = text.find(setting);
+  return at == std::string::npos ? "none in " + text : text.substr(at + setting.size(), 16);
+}
+
+// Repeats the call while it is guaranteed not to have run.
+StatusOr<int> AddSoon(ClusterNode& node, int more, const std::string& key = "t") {
+  const Time deadline = SystemClock().Now() + 60s;
+  StatusOr<int> sum;
+  do {
+    sum = node.Grain<TallyApi>(key).Ask(more, 60s);
+  } while (absl::IsUnavailable(sum.status()) && SystemClock().Now() < deadline);
+  return sum;
+}
+
+// The global control plane is on `own_`, so that Copy() reaches it.
+class GlobalStoreTest : public StartChecksTest {
+ protected:
+  ClusterNodeOptions In(const std::string& datacenter, const NatsTestServer& global) {
+    ClusterNodeOptions options = Options(datacenter + "-1", global_, datacenter);
+    options.global_control_plane = global.url();
+    options.system.logger = &log_;
+    return options;
+  }
+
+  // Leaves eu running, and us stopped.
+  void RunBoth() {
+    eu_ = ClusterNode::Start(In("eu", own_)).value();
+    ASSERT_EQ(AddSoon(*eu_, 5).value(), 5);
+    ASSERT_EQ(AddSoon(*ClusterNode::Start(In("us", own_)).value(), 0).value(), 5);
+  }
+
+  static size_t CountRecords(NatsTestServer& server) {
+    const auto plane = server.Connect({.url = "", .cluster = "bank"});
+    size_t count = 0;
+    for (const Table table : {Table::kControl, Table::kLease, Table::kState}) {
+      count += internal::BlockFor<std::vector<cluster::Record>>(60s, [&](auto done) {
+                 plane->List(table, "", 60s, done);
+               })->size();
+    }
+    return count;
+  }
+
+  cluster::CollectedLog log_;
+  std::unique_ptr<ClusterNode> eu_;
+};
+
+TEST_F(GlobalStoreTest, AnEmptyOneIsRefusedWithoutADataFolderAndNothingChanges) {
+  RunBoth();
+
+  EXPECT_THAT(Try(In("us", other_)),
+              AllOf(HasSubstr("FAILED_PRECONDITION: global_control_plane"), HasSubstr("is empty")));
+  eu_.reset();
+  EXPECT_THAT(Try(In("us", other_)), HasSubstr("is empty"));
+
+  EXPECT_EQ(CountRecords(other_), 0);
+  EXPECT_EQ(AddSoon(*ClusterNode::Start(In("us", own_)).value(), 0).value(), 5);
+}
+
+TEST_F(GlobalStoreTest, AnIdAcceptsOneStoreAndOnlyIfNoDatacenterRunsOnTheFormer) {
+  RunBoth();
+  ClusterNodeOptions us = In("us", other_);
+  us.accept_global_store = IdIn(Try(us));
+
+  EXPECT_THAT(Try(us), HasSubstr("the member eu-1 runs at"));
+  eu_.reset();
+  EXPECT_EQ(AddSoon(*ClusterNode::Start(us).value(), 1).value(), 1);
+
+  EXPECT_EQ(Try(In("us", other_)), "OK");
+  for (const NatsTestServer* later : {&own_, &global_}) {
+    us.global_control_plane = later->url();
+    EXPECT_THAT(Try(us), HasSubstr("not the one that this datacenter has used"));
+  }
+}
+
+TEST_F(GlobalStoreTest, ADatacenterWithoutANoteKnowsItsStoreByItsMemory) {
+  RunBoth();
+  eu_.reset();
+  const auto plane = global_.Connect({.url = "", .cluster = "bank.eu"});
+  cluster::Record note =
+      internal::ReadControl(*plane, cluster::KeySpace("bank", 0).Key("global_store", "eu"), 60s)
+          .value();
+  note.value.clear();
+  ASSERT_EQ(internal::WriteControl(*plane, note, 60s), Status());
+
+  EXPECT_THAT(Try(In("eu", other_)), HasSubstr("not the one that this datacenter has used"));
+  EXPECT_EQ(Try(In("eu", own_)), "OK");
+}
+
+TEST_F(GlobalStoreTest, ACopyIsRefusedForAnOldAndANewDatacenterWhileAnotherOneRuns) {
+  RunBoth();
+
+  Copy("bank", other_, "bank", {Table::kControl, Table::kState});
+
+  for (const char* name : {"us", "asia"})
+    EXPECT_THAT(Try(In(name, other_)), HasSubstr("the member eu-1 runs at"));
+}
+
+class OlderGlobalStoreTest : public GlobalStoreTest {
+ protected:
+  // Starts us on an older copy, and waits until its recovery lacks eu.
+  void SetUp() override {
+    RunBoth();
+    Copy("bank", other_, "bank", {Table::kControl, Table::kState});
+    ASSERT_EQ(AddSoon(*ClusterNode::Start(In("us", own_)).value(), 1, "later").value(), 1);
+    eu_.reset();
+    us_ = ClusterNode::Start(In("us", other_)).value();
+    ASSERT_TRUE(log_.Await("waits for datacenters that may use another one")) << log_.Text();
+    ASSERT_EQ(us_->Grain<TallyApi>("t").Ask(0, 60s).status().code(),
+              absl::StatusCode::kUnavailable);
+  }
+
+  std::unique_ptr<ClusterNode> us_;
+};
+
+TEST_F(OlderGlobalStoreTest, ItServesOnceTheSilentDatacenterUsesItToo) {
+  const auto eu = ClusterNode::Start(In("eu", other_)).value();
+
+  EXPECT_EQ(AddSoon(*us_, 0).value(), 5);
+}
+
+TEST_F(OlderGlobalStoreTest, ItServesOnceAnOperatorHasAcceptedThatRecovery) {
+  ClusterNodeOptions second = In("us", other_);
+  second.node = "us-2";
+  second.accept_global_store = IdIn(log_.Text());
+
+  const auto accepting = ClusterNode::Start(second).value();
+
+  EXPECT_EQ(AddSoon(*us_, 0).value(), 5);
+}
+
+TEST_F(GlobalStoreTest, OfTwoFirstDatacentersOnlyOneChoosesTheSortOfStore) {
+  ClusterNodeOptions with_database = In("eu", own_);
+  with_database.global_state_store = "postgres:///bank?host=" + folder_.path();
+  with_database.join_timeout = 1s;
+  ASSERT_NE(Try(with_database), "OK");  // it stands for a start that has not noted its database yet
+
+  ClusterNodeOptions without = In("us", own_);
+  const std::string refusal = Try(without);
+
+  EXPECT_THAT(refusal, HasSubstr("has begun to start with the global states in a database"));
+  without.accept_global_store = IdIn(refusal);
+  EXPECT_EQ(Try(without), "OK");
+}
+
+TEST_F(StartChecksTest, ARenamedDatacenterIsRefusedWithoutADataFolder) {
+  ClusterNodeOptions options = Options("a", own_, "eu");
+  options.kinds = {KindOf<Tally>({.placement = {.scope = GrainScope::kDatacenter}})};
+  ASSERT_EQ(Add(options, 5), 5);
+
+  options.datacenter = "europe";
+  const std::string refusal = Try(options);
+
+  EXPECT_THAT(refusal, HasSubstr("the state of the datacenter eu, which does not run"));
+  options.accept_new_homes = IdIn(refusal, "QUERN_ACCEPT_NEW_HOMES=");
+  EXPECT_EQ(Try(options), "OK");
 }
 
 TEST_F(StartChecksTest, AnAddedDatacenterIsRefusedUntilItHasTheStates) {

@@ -3,17 +3,23 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <map>
 #include <string>
 #include <vector>
 
 #include <absl/strings/str_split.h>
 
 #include "control_plane/census_file.h"
+#include "homes/home_check.h"
+#include "homes/home_check_limits.h"
 #include "options/environment.h"
+#include "options/settings.h"
+#include "quern/cluster/control_plane_state_catalog.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/internal/running_members.h"
 #include "quern/cluster/internal/state_store_note.h"
 #include "quern/cluster/keys.h"
+#include "quern/cluster/store_guard.h"
 #include "quern/datacenter/internal/plane_epochs.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/support/url.h"
@@ -25,10 +31,12 @@ namespace {
 
 constexpr Duration kSearchTimeout = std::chrono::seconds(5);  // of one call
 constexpr Duration kSearchPause = std::chrono::milliseconds(100);
+// The record of a running datacenter changes within so many periods of renewal.
+constexpr int kRecordRenewalsWatched = 3;
 
-StatusOr<bool> CatalogHasStates(StateCatalog& catalog) {
+StatusOr<bool> CatalogHasStates(StateCatalog& catalog, const std::string& kind = "") {
   bool found = false;
-  const Status listed = catalog.ForEach("", kSearchTimeout, [&](const StoredState& state) {
+  const Status listed = catalog.ForEach(kind, kSearchTimeout, [&](const StoredState& state) {
     found = state.id.kind != kStoreKind;
     return found ? absl::CancelledError("one is enough") : absl::OkStatus();
   });
@@ -78,10 +86,19 @@ class FormerStateSearch {
     if (!former_name.empty()) {
       return "the data folder is that of the datacenter " + former_name +
              ", whose state this setting would hide. Keep that name, or stop all nodes and move "
-             "the "
-             "state (docs/operate/changing-datacenters.md); to start without it";
+             "the state (docs/operate/changing-datacenters.md); to start without it";
     }
-    StatusOr<std::string> store = added_.global != nullptr ? FindFormerStore() : "";
+    if (added_.global == nullptr) return "";
+    StatusOr<std::string> renamed = FindRenamed();
+    if (!renamed.ok()) return renamed;
+    if (!renamed->empty()) {
+      return "this node's stores have the state of the datacenter " + *renamed +
+             ", which does not run, and this setting would hide that. Keep that name, or move the "
+             "state (docs/operate/changing-datacenters.md). If this is a further datacenter, "
+             "start " +
+             *renamed + " first; to start without it";
+    }
+    StatusOr<std::string> store = FindFormerStore();
     if (!store.ok() || store->empty()) return store;
     return "the cluster has state from before it had datacenters, which this setting would hide. "
            "Stop all nodes, and run: quern migrate --cluster " +
@@ -90,6 +107,82 @@ class FormerStateSearch {
   }
 
  private:
+  // Returns a stopped datacenter that has grains of its own in this node's stores, or "". The claims of all other
+  // grains lead to their state.
+  StatusOr<std::string> FindRenamed() const {
+    const StatusOr<std::vector<std::string>> kinds = LocalKinds();
+    if (!kinds.ok()) return kinds.status();
+    for (const std::string& name : kinds->empty() ? *kinds : datacenters_) {
+      const StatusOr<bool> has_states = HasStatesHere(name, *kinds);
+      if (!has_states.ok()) return has_states.status();
+      const StatusOr<bool> is_hidden = *has_states ? IsStopped(name) : false;
+      if (!is_hidden.ok()) return is_hidden.status();
+      if (*is_hidden) return name;
+    }
+    return "";
+  }
+
+  StatusOr<std::vector<std::string>> LocalKinds() const {
+    const std::string prefix = HomeNote::KeyOf(options_.cluster, "");
+    const auto records = BlockFor<std::vector<cluster::Record>>(kSearchTimeout, [&](auto done) {
+      added_.global->List(cluster::Table::kControl, prefix, kSearchTimeout, done);
+    });
+    if (!records.ok()) return records.status();
+    std::vector<std::string> kinds;
+    for (const cluster::Record& record : *records) {
+      const auto kind = cluster::UnescapeKeyToken(record.key.substr(record.key.rfind('.') + 1));
+      const StatusOr<HomeNote> note = HomeNote::Parse(record.value);
+      if (kind.ok() && note.ok() && note->scope == kDatacenterScope && HasCheckedHomes(*kind))
+        kinds.push_back(*kind);
+    }
+    return kinds;
+  }
+
+  StatusOr<bool> HasStatesHere(const std::string& datacenter,
+                               const std::vector<std::string>& kinds) const {
+    const std::string place = options_.cluster + "." + datacenter;
+    const auto plane = VisitIfUsed(place);
+    if (!plane.ok()) return plane.status();
+    StatusOr<StateDatabase> database = absl::NotFoundError("this node has no database");
+    if (added_.database != nullptr) database = OpenExisting(place);
+    if (!database.ok() && *plane == nullptr) return false;
+    for (const std::string& kind : kinds) {
+      StatusOr<bool> found = database.ok() ? CatalogHasStates(*database->catalog, kind)
+                                           : PlaneHasStates(**plane, kind);
+      if (found.value_or(true)) return found;
+    }
+    return false;
+  }
+
+  StatusOr<bool> PlaneHasStates(cluster::ControlPlane& plane, const std::string& kind) const {
+    const auto states = BlockFor<std::vector<StoredState>>(kHomeListTimeout, [&](auto done) {
+      cluster::ListStoredStates(plane, options_.cluster, kind, kHomeListTimeout, done);
+    });
+    if (!states.ok()) return states.status();
+    return !states->empty();
+  }
+
+  StatusOr<bool> IsStopped(const std::string& datacenter) const {
+    const cluster::Record& before = records_.at(datacenter);
+    const Time end =
+        TimeAfter(SystemClock().Now(),
+                  SaturatingMultiply(LeaseOf(options_.lease).renew_every, kRecordRenewalsWatched));
+    for (; SystemClock().Now() < end; PauseThread(kSearchPause)) {
+      const auto now = ReadControl(*added_.global, before.key, kSearchTimeout);
+      if (!now.ok()) return now.status();
+      if (now->revision > before.revision) return false;
+    }
+    return true;
+  }
+
+  StatusOr<StateDatabase> OpenExisting(const std::string& place) const {
+    return StateDatabase::Open({.url = options_.state_store,
+                                .place = place,
+                                .timeout = kSearchTimeout,
+                                .logger = &NullLogger(),
+                                .creates = false});
+  }
+
   // Returns the store that has hidden states, as `quern migrate` takes it, or "".
   StatusOr<std::string> FindFormerStore() const {
     const auto former = VisitIfUsed(options_.cluster);
@@ -142,8 +235,10 @@ class FormerStateSearch {
     });
     if (!records.ok()) return records.status();
     for (const cluster::Record& record : *records) {
-      if (const auto name = keys.IdOf("datacenter", record.key); name.ok())
-        datacenters_.push_back(*name);
+      const StatusOr<std::string> name = keys.IdOf("datacenter", record.key);
+      if (!name.ok()) continue;
+      datacenters_.push_back(*name);
+      records_[*name] = record;
     }
     return absl::OkStatus();
   }
@@ -168,11 +263,7 @@ class FormerStateSearch {
   // Global states have the same place as the former ones, so a database that may have those proves nothing.
   bool DatabaseShowsStates() const {
     if (added_.database == nullptr || !datacenters_.empty()) return false;
-    const StatusOr<StateDatabase> former = StateDatabase::Open({.url = options_.state_store,
-                                                                .place = options_.cluster,
-                                                                .timeout = kSearchTimeout,
-                                                                .logger = &NullLogger(),
-                                                                .creates = false});
+    const StatusOr<StateDatabase> former = OpenExisting(options_.cluster);
     return former.ok() && former->name != added_.global_database &&
            CatalogHasStates(*former->catalog).value_or(false);
   }
@@ -194,7 +285,8 @@ class FormerStateSearch {
   const AddedDatacenter& added_;
   const ClusterNodeOptions& options_ = added_.options;
   Executor& executor_;
-  std::vector<std::string> datacenters_;  // that the global control plane knows
+  std::vector<std::string> datacenters_;            // that the global control plane knows
+  std::map<std::string, cluster::Record> records_;  // of those
 };
 
 }  // namespace
@@ -214,8 +306,10 @@ Status AddedDatacenter::Confirm() const {
                                   std::string(hidden.status().message()));
   }
   if (hidden->empty()) return absl::OkStatus();
+  const std::string id = cluster::CensusIdText(StableHash(GrainId(options.datacenter, *hidden), 0));
+  if (AcceptsNewHomes(options, id)) return absl::OkStatus();
   return absl::FailedPreconditionError(OptionName("datacenter") + ": " + *hidden +
-                                       ", set QUERN_RECOVER_CONTROL_PLANE=yes once");
+                                       ", set QUERN_ACCEPT_NEW_HOMES=" + id);
 }
 
 }  // namespace quern::internal

@@ -13,7 +13,7 @@
 namespace quern::internal {
 
 struct AddedDatacenter {
-  // Succeeds if the datacenter has run before, has states, or hides none.
+  // Succeeds if the datacenter has run before, has states, or hides none, or if an operator has accepted that.
   //   FAILED_PRECONDITION  The control plane, the database or the data folder shows states that it would hide.
   //   UNAVAILABLE          A store has not answered within the timeout for joining.
   Status Confirm() const;
