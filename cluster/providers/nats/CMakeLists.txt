@@ -31,6 +31,9 @@ quern_cc_library(
     src/members/nats_members.cc
     src/members/server_health.cc
     src/members/server_list.cc
+    src/nats_batch_format.cc
+    src/nats_batch_journal.cc
+    src/nats_batch_recovery.cc
     src/nats_batcher.cc
     src/nats_bucket.cc
     src/nats_client.cc
@@ -42,6 +45,7 @@ quern_cc_library(
     src/nats_scan.cc
     src/nats_login.cc
     src/nats_loop.cc
+    src/nats_reader.cc
     src/nats_requests.cc
     src/nats_server.cc
     src/nats_server_diagnosis.cc
@@ -56,11 +60,12 @@ quern_cc_library(
     src/security_files.cc
     src/server_configuration.cc
     src/server_probe.cc
+    src/settings_audit.cc
     src/stream_settings.cc
     ${tls_srcs}
   DEPS quern::cluster_control_plane
   PRIVATE_DEPS quern::remoting quern::support quern::support_nats quern::support_process
                absl::strings absl::synchronization absl::time Boost::headers ${tls_deps} PkgConfig::NATS)
 quern_unit(quern_control_plane_nats records src/jetstream_wire src/nats_b src/nats_client src/nats_con src/nats_listing src/nats_loop
-           src/nats_requests src/nats_session src/nats_watch src/nats_writer)
+           src/nats_reader src/nats_requests src/nats_session src/nats_watch src/nats_writer)
 quern_unit(quern_control_plane_nats setup COLD src)

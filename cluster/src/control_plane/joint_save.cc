@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/cluster/internal/full_store.h"
 #include "quern/cluster/keys.h"
 
 namespace quern::cluster {
@@ -65,6 +66,9 @@ void JointSave::OnOffered(const CasResult& result, const std::vector<uint64_t>& 
     return Succeed();
   }
   last_error_ = result.detail;
+  // A full store stays full until an operator acts, and it may have rolled the records back.
+  if (result.outcome == CasOutcome::kUnsent && IsStoreFull(result) && !in_doubt_)
+    return done_(NotWritten());
   if (result.outcome == CasOutcome::kUnsent) return Later(&JointSave::Offer);
   in_doubt_ = true;
   ReadAll();
@@ -124,9 +128,13 @@ bool JointSave::GivesUp() {
   if (core_->closed) last_error_ = "the store was closed";
   if (!core_->closed && Left() > Duration::zero()) return false;
   done_(in_doubt_ ? absl::DeadlineExceededError("transaction: outcome unknown: " + last_error_)
-                  : WithReason(absl::UnavailableError("transaction: not written: " + last_error_),
-                               Reason::kStorageUnavailable));
+                  : NotWritten());
   return true;
+}
+
+Status JointSave::NotWritten() const {
+  return WithReason(absl::UnavailableError("transaction: not written: " + last_error_),
+                    Reason::kStorageUnavailable);
 }
 
 void JointSave::Succeed() {

@@ -42,6 +42,7 @@ class JointSave : public std::enable_shared_from_this<JointSave> {
   void Later(void (JointSave::*step)());
   // Answers, and returns true, if the time is up or the store is closed.
   bool GivesUp();
+  Status NotWritten() const;
   void Succeed();
   void Refuse(const Member& member);
   Duration Left() const { return deadline_ - core_->options.clock->Now(); }

@@ -8,6 +8,7 @@ endif()
 quern_cc_test(
   NAME quern_nats_fault_test
   SRCS
+    nats_batch_test.cc
     nats_bucket_test.cc
     nats_dial_error_test.cc
     nats_loss_test.cc

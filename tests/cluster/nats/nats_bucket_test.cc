@@ -163,6 +163,39 @@ TEST_F(NatsBucketTest, AClaimInAFullBucketFailsWithoutRetriesAndNamesTheLimit) {
   EXPECT_EQ(claim("b"), absl::OkStatus());
 }
 
+// Returns the first result of a write to the bucket that has this outcome.
+CasResult WriteUntil(ControlPlane& plane, CasOutcome outcome) {
+  const Time deadline = SystemClock().Now() + 60s;
+  for (;;) {
+    const std::string key = "c.k" + std::to_string(SystemClock().Now().time_since_epoch().count());
+    CasResult result = AwaitResult<CasResult>(
+        [&](auto done) { plane.Create(Table::kState, key, "v", 60s, done); });
+    if (result.outcome == outcome || SystemClock().Now() > deadline) return result;
+  }
+}
+
+TEST_F(NatsBucketTest, WritesStopWhileAnEditOfTheBucketWouldLoseThem) {
+  Add("state", "");
+  const auto plane = Connect().value();
+
+  operator_.Edit(stream_, R"("max_age":3600000000000)");
+
+  EXPECT_THAT(WriteUntil(*plane, CasOutcome::kUnsent).detail,
+              AllOf(HasSubstr(stream_), HasSubstr("set its max age to 0")));
+  operator_.Edit(stream_, R"("max_age":0)");
+  EXPECT_EQ(WriteUntil(*plane, CasOutcome::kApplied).outcome, CasOutcome::kApplied);
+}
+
+TEST_F(NatsBucketTest, ARunningPlaneCorrectsAnEditThatWouldDropOldRecords) {
+  Add("control", "");
+  const auto plane = Connect().value();
+
+  operator_.Edit(stream_, R"("discard":"old","max_msgs":1000)");
+
+  const Time deadline = SystemClock().Now() + 60s;
+  while (operator_.Config(stream_).at("discard") != "new") ASSERT_LT(SystemClock().Now(), deadline);
+}
+
 Status Open(const LimitedAccount& account, const std::string& user,
             const std::string& cluster = "c") {
   return NatsControlPlane::Connect({.url = account.Url(user),

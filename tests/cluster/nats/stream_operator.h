@@ -39,6 +39,22 @@ class StreamOperator {
     return answer;
   }
 
+  // Sends messages with a subject, headers and a payload, and waits for the answer to the last one.
+  template <typename Messages>
+  void Publish(const Messages& messages) {
+    std::promise<void> answered;
+    client_->Post([&] {
+      for (const auto& message : messages) {
+        client_->Request(message.subject, message.headers, message.payload,
+                         std::chrono::seconds(60),
+                         [&answered, is_last = &message == &messages.back()](const auto&) {
+                           if (is_last) answered.set_value();
+                         });
+      }
+    });
+    answered.get_future().wait();
+  }
+
   boost::json::object Config(const std::string& stream) {
     return Ask("STREAM.INFO." + stream).at("config").as_object();
   }

@@ -106,6 +106,7 @@ PublishAnswer ParsePublishAnswer(std::string_view text) {
   const auto code = static_cast<int>(NumberOf(*error, "err_code"));
   const std::string words = TextOf(*error, "description");
   result.detail = words + " (" + std::to_string(code) + ")";
+  parsed.error_code = code;
   result.permanent = absl::c_linear_search(kNeverStored, code);
   parsed.remedy_if_full = RemedyIfFull(code, words);
   if (code == kWrongLastSequence) {
@@ -122,6 +123,14 @@ PublishAnswer ParsePublishAnswer(std::string_view text) {
     parsed.next = PublishAnswer::Next::kProbe;
   }
   return parsed;
+}
+
+std::string StoredMessage::Header(std::string_view name) const {
+  const std::string label = "\n" + std::string(name) + ": ";
+  const size_t found = headers.find(label);
+  if (found == headers.npos) return "";
+  const size_t begin = found + label.size();
+  return headers.substr(begin, headers.find('\r', begin) - begin);
 }
 
 std::string LastMessageRequest(std::string_view subject) {
@@ -141,7 +150,7 @@ StatusOr<StoredMessage> ParseStoredMessage(std::string_view text) {
   const json::object* message = ObjectOf(*answer, "message");
   if (message == nullptr) return NotAnAnswer();
   StatusOr<std::string> value = DecodeBase64(TextOf(*message, "data"));
-  const StatusOr<std::string> headers = DecodeBase64(TextOf(*message, "hdrs"));
+  StatusOr<std::string> headers = DecodeBase64(TextOf(*message, "hdrs"));
   StoredMessage stored;
   stored.subject = TextOf(*message, "subject");
   stored.sequence = NumberOf(*message, "seq");
@@ -149,6 +158,7 @@ StatusOr<StoredMessage> ParseStoredMessage(std::string_view text) {
   stored.value = *std::move(value);
   stored.deleted = headers->find("KV-Operation: DEL") != std::string::npos ||
                    headers->find("KV-Operation: PURGE") != std::string::npos;
+  stored.headers = *std::move(headers);
   return stored;
 }
 

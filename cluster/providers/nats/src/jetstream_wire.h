@@ -29,16 +29,21 @@ struct PublishAnswer {
   Next next = Next::kNothing;
   uint64_t last_sequence = 0;            // of the subject, if kRefused and the server names it
   std::string_view remedy_if_full = {};  // a literal; empty unless the server lacks space
+  int error_code = 0;
 };
 
 PublishAnswer ParsePublishAnswer(std::string_view json);
 
 // The last message of a subject.
 struct StoredMessage {
+  // Returns the value of a header, or "".
+  std::string Header(std::string_view name) const;
+
   std::string subject;
   std::string value;
   uint64_t sequence = 0;
   bool deleted = false;  // a tombstone
+  std::string headers = {};
 };
 
 std::string LastMessageRequest(std::string_view subject);

@@ -131,12 +131,7 @@ Status Adopt(const SetupLink& link, const NatsBucket& bucket) {
                     "read the setup of stream " + bucket.stream);
   if (!config.ok()) return config.status();
   const BucketCorrection correction = CorrectBucket(*config, bucket.max_age);
-  const StreamUse use{.subject = bucket.subjects + ">",
-                      .keyed = true,
-                      .expires = bucket.max_age > Duration::zero()};
-  if (Status safe = CheckStreamSettings(bucket.stream, correction.config, use); !safe.ok()) {
-    return safe;
-  }
+  if (Status safe = bucket.CheckSettings(correction.config); !safe.ok()) return safe;
   if (correction.changes.empty()) return absl::OkStatus();
   const StatusOr<std::string> updated = RequestConfig(
       link, "$JS.API.STREAM.UPDATE." + bucket.stream, correction.config,
@@ -198,6 +193,12 @@ std::string_view NatsBucket::KeyOf(std::string_view subject) const {
   if (subject.starts_with(kEvents)) subject.remove_prefix(kEvents.size());
   if (!subject.starts_with(subjects)) return {};
   return subject.substr(subjects.size());
+}
+
+Status NatsBucket::CheckSettings(std::string_view config) const {
+  return CheckStreamSettings(
+      stream, config,
+      {.subject = subjects + ">", .keyed = true, .expires = max_age > Duration::zero()});
 }
 
 // It looks before it creates, because a server checks the user's permissions and the account's limits

@@ -27,6 +27,8 @@ struct NatsBucket {
   // Returns the key of a message's subject, which may be a republished one. Empty if it belongs to
   // another bucket.
   std::string_view KeyOf(std::string_view subject) const;
+  // Acts as CheckStreamSettings() for this bucket.
+  Status CheckSettings(std::string_view config) const;
 
   const std::string stream;
   const std::string subjects;  // "$KV.<bucket>."
@@ -36,6 +38,7 @@ struct NatsBucket {
   std::string created = {};      // as last seen; empty: unknown
   bool missing = false;          // as last seen
   bool doubted = false;          // a check is due
+  std::string unsafe = {};       // why its settings would lose records; empty if they do not
   int era = 0;                   // changes with each loss, and when losses are forgotten
   int replicas = 1;              // as last seen
   int losses = 0;                // how often it has lost its newest records

@@ -99,6 +99,9 @@ inline constexpr Duration kNatsThirdServerGrace = std::chrono::seconds(5);
 // Buckets with too few replicas are read again at this interval.
 inline constexpr Duration kNatsReplicaAuditPause = std::chrono::seconds(5);
 
+// The settings of each bucket are read at this interval, to notice an edit that would lose records.
+inline constexpr Duration kNatsSettingsAuditPause = std::chrono::seconds(3);
+
 // Reads in progress for one listing. The number is small because a server drops the requests of all
 // clients when 10,000 are queued (nats-server, server/jetstream_api.go,
 // JSDefaultRequestQueueLimit).

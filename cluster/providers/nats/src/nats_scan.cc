@@ -15,10 +15,11 @@ namespace {
 // Reads one page. It is owned by the callback of its current request. The cursor is "NEXT LAST".
 class PageScan : public std::enable_shared_from_this<PageScan> {
  public:
-  PageScan(NatsLoop& loop, NatsRequests& requests, const NatsBucket& bucket, Duration timeout,
-           ControlPlane::ScanCallback done)
+  PageScan(NatsLoop& loop, NatsRequests& requests, BatchJournal& journal, const NatsBucket& bucket,
+           Duration timeout, ControlPlane::ScanCallback done)
       : loop_(loop),
         requests_(requests),
+        journal_(journal),
         bucket_(bucket),
         timeout_(timeout),
         enough_at_(TimeAfter(loop.clock().Now(), timeout / 2)),
@@ -28,9 +29,15 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
     if (const size_t space = cursor.find(' '); space != std::string::npos &&
                                                absl::SimpleAtoi(cursor.substr(0, space), &next_) &&
                                                absl::SimpleAtoi(cursor.substr(space), &last_)) {
+      first_ = next_;
       return Read();
     }
     if (!cursor.empty()) return done_(absl::InvalidArgumentError("not the cursor of a scan"));
+    FindEnd();
+  }
+
+ private:
+  void FindEnd() {
     const auto took = [self = shared_from_this()](const StatusOr<StreamSummary>& summary) {
       if (!summary.ok()) return self->done_(absl::UnavailableError(summary.status().message()));
       self->last_ = summary->last_sequence;
@@ -39,7 +46,6 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
     ReadSummary(requests_, bucket_, took, timeout_ / 2);
   }
 
- private:
   // With any other filter, the server first matches all subjects of a block (server/filestore.go,
   // firstMatching).
   void Read() {
@@ -53,10 +59,11 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
 
   void Took(StatusOr<StoredMessage> message) {
     if (!message.ok() && !absl::IsNotFound(message.status())) return done_(message.status());
-    if (!message.ok() || message->sequence > last_) return done_(std::move(page_));
+    if (!message.ok() || message->sequence > last_) return Finish();
     next_ = message->sequence + 1;
     bytes_ += message->value.size();
     if (!message->deleted) {
+      reading_.Add(*message);
       page_.records.push_back({std::string(bucket_.KeyOf(message->subject)),
                                std::move(message->value), message->sequence});
     }
@@ -65,15 +72,35 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
       return Read();
     }
     page_.cursor = absl::StrCat(next_, " ", last_);
-    done_(std::move(page_));
+    Finish();
+  }
+
+  void Finish() {
+    journal_.Confirm(std::move(reading_), TimeAfter(enough_at_, timeout_ / 2),
+                     std::bind_front(&PageScan::OnConfirmed, shared_from_this()));
+  }
+
+  // A rollback writes its records behind the end of the scan, so that end moves.
+  void OnConfirmed(const StatusOr<bool>& stands) {
+    if (!stands.ok()) return done_(stands.status());
+    if (*stands) return done_(std::move(page_));
+    reading_ = journal_.BeginReading();
+    page_ = {};
+    next_ = first_;
+    reads_ = 0;
+    bytes_ = 0;
+    FindEnd();
   }
 
   NatsLoop& loop_;
   NatsRequests& requests_;
+  BatchJournal& journal_;
   const NatsBucket& bucket_;
   const Duration timeout_;
   const Time enough_at_;
   const ControlPlane::ScanCallback done_;
+  BatchJournal::Reading reading_ = journal_.BeginReading();
+  uint64_t first_ = 1;
   uint64_t next_ = 1;
   uint64_t last_ = 0;
   size_t reads_ = 0;
@@ -83,9 +110,11 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
 
 }  // namespace
 
-void ScanBucket(NatsLoop& loop, NatsRequests& requests, const NatsBucket& bucket,
-                const std::string& cursor, Duration timeout, ControlPlane::ScanCallback done) {
-  std::make_shared<PageScan>(loop, requests, bucket, timeout, std::move(done))->Start(cursor);
+void ScanBucket(NatsLoop& loop, NatsRequests& requests, BatchJournal& journal,
+                const NatsBucket& bucket, const std::string& cursor, Duration timeout,
+                ControlPlane::ScanCallback done) {
+  std::make_shared<PageScan>(loop, requests, journal, bucket, timeout, std::move(done))
+      ->Start(cursor);
 }
 
 }  // namespace quern::cluster

@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "nats_batch_journal.h"
 #include "nats_bucket.h"
 #include "nats_loop.h"
 #include "nats_requests.h"
@@ -14,8 +15,9 @@
 namespace quern::cluster {
 
 // Implements ControlPlane::Scan().
-void ScanBucket(NatsLoop& loop, NatsRequests& requests, const NatsBucket& bucket,
-                const std::string& cursor, Duration timeout, ControlPlane::ScanCallback done);
+void ScanBucket(NatsLoop& loop, NatsRequests& requests, BatchJournal& journal,
+                const NatsBucket& bucket, const std::string& cursor, Duration timeout,
+                ControlPlane::ScanCallback done);
 
 }  // namespace quern::cluster
 

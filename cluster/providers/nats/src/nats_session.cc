@@ -254,6 +254,7 @@ void NatsControlPlane::Session::TookBucket(NatsBucket& bucket,
     bucket.Saw(summary->last_sequence);
     set_up_ = std::ranges::none_of(buckets_, [](const auto& b) { return b.created.empty(); });
     if (!set_up_) return;
+    for (NatsBucket& one : buckets_) settings_audit_.Follow(one);
     // Existing buckets may have replicas that this call did not request.
     const bool replicated =
         std::ranges::any_of(buckets_, [](const auto& b) { return b.replicas > 1; });
@@ -409,13 +410,11 @@ void NatsControlPlane::Session::Get(Table table, std::string key, Duration timeo
                                     GetCallback done) {
   loop_.Post([this, table, key = std::move(key), timeout, done = std::move(done)]() mutable {
     if (Status valid = ValidateKey(key); !valid.ok()) return done(std::move(valid));
-    ReadLastMessage(requests_, bucket(table), key, timeout,
-                    [this, table, key, done = std::move(done)](StatusOr<StoredMessage> last) {
-                      if (absl::IsUnavailable(last.status())) Doubt(bucket(table));
-                      if (last.ok() && last->deleted) last = absl::NotFoundError("deleted");
-                      if (!last.ok()) return done(last.status());
-                      done(Record{key, std::move(last->value), last->sequence});
-                    });
+    reader_.Get(bucket(table), key, timeout,
+                [this, table, done = std::move(done)](StatusOr<Record> record) {
+                  if (absl::IsUnavailable(record.status())) Doubt(bucket(table));
+                  done(std::move(record));
+                });
   });
 }
 
@@ -424,18 +423,11 @@ void NatsControlPlane::Session::List(Table table, std::string prefix, Duration t
   loop_.Post([this, table, prefix = std::move(prefix), timeout, done = std::move(done)]() mutable {
     if (Status valid = prefix.empty() ? absl::OkStatus() : ValidateKey(prefix + "x"); !valid.ok())
       return done(std::move(valid));
-    ListBucket(loop_, requests_, bucket(table), {.prefix = std::move(prefix), .timeout = timeout},
-               [this, table, done = std::move(done)](StatusOr<NatsListing> listing) {
-                 if (!listing.ok() && !absl::IsCancelled(listing.status())) Doubt(bucket(table));
-                 if (!listing.ok()) return done(listing.status());
-                 std::vector<Record> records;
-                 for (StoredMessage& message : listing->messages) {
-                   if (message.deleted) continue;
-                   records.push_back(
-                       {std::move(message.subject), std::move(message.value), message.sequence});
-                 }
-                 done(std::move(records));
-               });
+    reader_.List(bucket(table), prefix, timeout,
+                 [this, table, done = std::move(done)](StatusOr<std::vector<Record>> records) {
+                   if (!records.ok() && !absl::IsCancelled(records.status())) Doubt(bucket(table));
+                   done(std::move(records));
+                 });
   });
 }
 
@@ -454,7 +446,7 @@ void NatsControlPlane::Session::Count(Table table, Duration timeout, CountCallba
 void NatsControlPlane::Session::Scan(Table table, std::string cursor, Duration timeout,
                                      ScanCallback done) {
   loop_.Post([this, table, cursor = std::move(cursor), timeout, done = std::move(done)]() mutable {
-    ScanBucket(loop_, requests_, bucket(table), cursor, timeout, std::move(done));
+    ScanBucket(loop_, requests_, journal_, bucket(table), cursor, timeout, std::move(done));
   });
 }
 

@@ -21,12 +21,14 @@
 #include "nats_connection.h"
 #include "nats_listing.h"
 #include "nats_loop.h"
+#include "nats_reader.h"
 #include "nats_requests.h"
 #include "nats_watch.h"
 #include "nats_writer.h"
 #include "quern/cluster/nats_control_plane.h"
 #include "quern/runtime/internal/cause.h"
 #include "replica_audit.h"
+#include "settings_audit.h"
 
 namespace quern::cluster {
 
@@ -92,11 +94,13 @@ class NatsControlPlane::Session {
   NatsConnection connection_;
   NatsRequests requests_;
   NatsWriter writer_;
-  NatsBatcher batcher_{loop_, connection_, requests_, bucket(Table::kState)};
+  std::atomic<size_t> value_bytes_max_{SIZE_MAX};
+  BatchJournal journal_{{loop_, requests_, bucket(Table::kState)}};
+  NatsBatcher batcher_{loop_, requests_, bucket(Table::kState), journal_, value_bytes_max_};
+  NatsReader reader_{loop_, requests_, journal_};
   const std::shared_ptr<Tether> tether_;
   std::atomic<bool> store_recreated_{false};
   std::atomic<int> forgets_{0};  // calls of ForgetLostWrites() that the loop has yet to run
-  std::atomic<size_t> value_bytes_max_{SIZE_MAX};
   std::atomic<uint64_t> last_receiver_{0};
 
   // The loop's thread only.
@@ -108,6 +112,7 @@ class NatsControlPlane::Session {
   ReplicaAudit replica_audit_{loop_, options_, [this] {
                                 for (NatsBucket& bucket : buckets_) Doubt(bucket);
                               }};
+  SettingsAudit settings_audit_{loop_, requests_, *options_.logger};
   LeaderPlacement leaders_{requests_, *options_.clock, *options_.logger};
   bool set_up_ = false;
   uint64_t set_up_timer_ = 0;

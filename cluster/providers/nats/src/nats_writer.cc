@@ -12,9 +12,16 @@
 namespace quern::cluster {
 namespace {
 
-// A sequence that no stream reaches. A publish that expects it changes nothing, and its refusal
-// contains the subject's current sequence.
-constexpr uint64_t kNeverReached = uint64_t{1} << 62;
+// Returns a callback for the attempts of a write that may have been applied already. Its copies
+// together call `done` only once, and never with kUnsent.
+NatsWriter::Done InDoubt(NatsWriter::Done done) {
+  return [shared = std::make_shared<NatsWriter::Done>(std::move(done))](CasResult result) {
+    if (result.outcome == CasOutcome::kUnsent) result.outcome = CasOutcome::kUnknown;
+    if (*shared) std::exchange(*shared, nullptr)(std::move(result));
+  };
+}
+
+}  // namespace
 
 NatsRequest PublishRequest(const NatsBucket& bucket, const std::string& key, uint64_t expected) {
   return {.subject = bucket.Subject(key),
@@ -30,22 +37,26 @@ CasResult NoCasAnswer(const NatsAnswer& answer) {
           too_large};
 }
 
-// Returns a callback for the attempts of a write that may have been applied already. Its copies
-// together call `done` only once, and never with kUnsent.
-NatsWriter::Done InDoubt(NatsWriter::Done done) {
-  return [shared = std::make_shared<NatsWriter::Done>(std::move(done))](CasResult result) {
-    if (result.outcome == CasOutcome::kUnsent) result.outcome = CasOutcome::kUnknown;
-    if (*shared) std::exchange(*shared, nullptr)(std::move(result));
-  };
+PublishAnswer ParseWriteAnswer(const NatsBucket& bucket, std::string_view text) {
+  PublishAnswer parsed = ParsePublishAnswer(text);
+  if (parsed.remedy_if_full.empty()) return parsed;
+  parsed.result.detail = "stream " + bucket.stream + ": " + parsed.result.detail + ": " +
+                         std::string(parsed.remedy_if_full);
+  MarkStoreFull(parsed.result);
+  return parsed;
 }
 
-}  // namespace
+// Like a lack of space, it lasts until an operator acts, so callers do not try again.
+CasResult RefusedAsUnsafe(const NatsBucket& bucket) {
+  return {.outcome = CasOutcome::kUnsent, .detail = bucket.unsafe, .store_full = true};
+}
 
 Duration NatsWriter::LeftUntil(Time deadline) const {
   return std::max<Duration>(deadline - loop_.clock().Now(), std::chrono::milliseconds(1));
 }
 
 void NatsWriter::Write(const NatsBucket& bucket, NatsMutation mutation, Time deadline, Done done) {
+  if (!bucket.unsafe.empty()) return done(RefusedAsUnsafe(bucket));
   Publish(bucket, std::move(mutation), deadline, /*retries=*/0, std::move(done));
 }
 
@@ -64,13 +75,8 @@ void NatsWriter::Publish(const NatsBucket& bucket, NatsMutation mutation, Time d
 void NatsWriter::Took(const NatsBucket& bucket, NatsMutation mutation, Time deadline, int retries,
                       Done done, const NatsAnswer& answer) {
   if (answer.kind != NatsAnswer::Kind::kAnswered) return done(NoCasAnswer(answer));
-  PublishAnswer parsed = ParsePublishAnswer(answer.text);
+  PublishAnswer parsed = ParseWriteAnswer(bucket, answer.text);
   CasResult& result = parsed.result;
-  if (!parsed.remedy_if_full.empty()) {
-    result.detail = "stream " + bucket.stream + ": " + result.detail + ": " +
-                    std::string(parsed.remedy_if_full);
-    MarkStoreFull(result);
-  }
   const bool contended =
       result.outcome == CasOutcome::kRefused || parsed.next == PublishAnswer::Next::kRepeat;
   if (!contended) on_trouble_(result.detail);

@@ -18,6 +18,18 @@
 
 namespace quern::cluster {
 
+// A sequence that no stream reaches. A publish that expects it changes nothing, and its refusal
+// contains the subject's current sequence.
+inline constexpr uint64_t kNeverReached = uint64_t{1} << 62;
+
+// Returns a write without a value, which the server refuses unless the key is at `expected`.
+NatsRequest PublishRequest(const NatsBucket& bucket, const std::string& key, uint64_t expected);
+
+// These give the result of a write that got no answer, that got one, and that NatsBucket::unsafe forbids.
+CasResult NoCasAnswer(const NatsAnswer& answer);
+PublishAnswer ParseWriteAnswer(const NatsBucket& bucket, std::string_view text);
+CasResult RefusedAsUnsafe(const NatsBucket& bucket);
+
 // A mutation in terms of JetStream: a publish that expects a last sequence (0: no message).
 struct NatsMutation {
   std::string key;
