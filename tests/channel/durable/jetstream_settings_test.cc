@@ -118,6 +118,17 @@ TEST_F(JetStreamSettingsTest, ARefusedStreamIsLoggedAndUsedOnceItIsEdited) {
   EXPECT_THAT(logged_.Text(), HasSubstr("discard policy"));
 }
 
+TEST_F(JetStreamSettingsTest, AnEditThatWouldLoseJobsIsNoticedOnTheSameConnection) {
+  ASSERT_THAT(Enqueue("job"), IsOk());
+
+  operator_.Edit(layout_.Jobs(queue_).name, R"("max_age":3600000000000)");
+
+  const Time deadline = SystemClock().Now() + kPatience;
+  while (Call<StatusOr<QueueDepth>>(&DurableStore::Depth, queue_, kPatience).ok())
+    ASSERT_LT(SystemClock().Now(), deadline);
+  EXPECT_THAT(Enqueue("job"), StatusIs(Code::kFailedPrecondition, HasSubstr("max age")));
+}
+
 TEST_F(JetStreamSettingsTest, AWorkerUndoesEditsOfItsConsumer) {
   ASSERT_THAT(Enqueue("job"), IsOk());
   const std::string stream = layout_.Jobs(queue_).name;

@@ -87,7 +87,8 @@ void Calls::Attempt(const CallPtr& call) {
   client_.Cancel(std::exchange(call->retry_timer, 0));
   if (Status state = client_.state(); !state.ok()) return Failed(call, state);
   for (const Resource& resource : call->needs) {
-    if (prepared_.contains(resource.request)) continue;
+    const auto known = prepared_.find(resource.request);
+    if (known != prepared_.end() && clock_.Now() < known->second.until) continue;
     auto& waiting = preparing_[resource.request];
     waiting.push_back(call);
     if (waiting.size() == 1) Prepare(resource);
@@ -126,9 +127,13 @@ void Calls::Create(const Resource& resource, std::optional<int> replicas) {
 void Calls::Created(const Resource& resource, const Answer& answer) {
   const Status result = CheckStream(resource, answer);
   if (prepared_.size() >= kPreparedMax) prepared_.clear();
-  if (result.ok()) prepared_[resource.request] = answer.replicas;
-  if (result.ok()) refused_.erase(resource.name);
-  if (result.ok() && answer.clustered && answer.replicas == 1) {
+  const bool is_new = !prepared_.contains(resource.request);
+  if (result.ok()) {
+    prepared_[resource.request] = {
+        answer.replicas, resource.use.has_value() ? clock_.Now() + kSettingsAgeMax : kNever};
+    refused_.erase(resource.name);
+  }
+  if (result.ok() && is_new && answer.clustered && answer.replicas == 1) {
     logger_.Log(LogLevel::kWarn,
                 "a durable channel is on only one server of the NATS cluster, and is lost with it: "
                 "run `quern replicas`",
@@ -215,7 +220,7 @@ void Calls::AskAll(const CallPtr& call, const std::vector<Request>& reads,
 Status Calls::FailureOf(const Call& call, const Answer& answer) const {
   const auto has_one_replica = [this](const Resource& resource) {
     const auto found = prepared_.find(resource.request);
-    return found != prepared_.end() && found->second <= 1;
+    return found != prepared_.end() && found->second.replicas <= 1;
   };
   if (answer.error_code == kStoreFull && std::ranges::all_of(call.needs, has_one_replica)) {
     return absl::ResourceExhaustedError(answer.error.message());

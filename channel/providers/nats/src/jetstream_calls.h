@@ -101,6 +101,11 @@ class Calls {
   void Close();
 
  private:
+  struct Prepared {
+    uint64_t replicas = 0;
+    Time until = kNever;
+  };
+
   void Attempt(const CallPtr& call);
   void Prepare(const Resource& resource);
   void Create(const Resource& resource, std::optional<int> replicas);  // a consumer has none
@@ -116,7 +121,7 @@ class Calls {
   cluster::ReplicaChoice replicas_;
   std::map<uint64_t, CallPtr> calls_;
   // These two are keyed by Resource::request, so other options prepare a resource anew.
-  std::map<std::string, uint64_t> prepared_;  // with the number of replicas
+  std::map<std::string, Prepared> prepared_;
   std::map<std::string, std::vector<std::weak_ptr<Call>>> preparing_;
   std::set<std::string> refused_;  // the streams whose refusal has been logged
   Time connection_changed_{};

@@ -14,6 +14,10 @@ namespace quern::jetstream {
 inline constexpr Duration kRequestTimeout = std::chrono::seconds(2);
 inline constexpr Duration kRetryPause = std::chrono::milliseconds(100);
 
+// The settings of a stream are read again before a call if they are older, to notice an edit that would lose
+// records.
+inline constexpr Duration kSettingsAgeMax = std::chrono::seconds(5);
+
 // How long a cluster that refuses three replicas gets for a third server that nothing names. A call
 // waits meanwhile.
 inline constexpr Duration kThirdServerGrace = std::chrono::seconds(1);
