@@ -33,6 +33,7 @@ quern_cc_library(
     include/quern/runtime/internal/edit_distance.h
     include/quern/runtime/internal/fd.h
     include/quern/runtime/internal/foreign_epoch.h
+    include/quern/runtime/internal/foreign_stores.h
     include/quern/runtime/internal/guarded_call.h
     include/quern/runtime/internal/guarded_logger.h
     include/quern/runtime/internal/hex.h

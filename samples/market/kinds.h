@@ -18,13 +18,16 @@ namespace market {
 // `provider` is the URL that pays refunds.
 inline std::vector<quern::HostedKind> Kinds(const std::string& provider) {
   constexpr std::chrono::hours kRetryWindow{1};  // of a call with an Idempotency-Key
-  return {quern::KindOf<Product>({.keep_json = true, .transactional = true}),
-          quern::KindOf<Wallet>(
-              {.keep_replies = kRetryWindow, .keep_events = true, .transactional = true}),
-          quern::KindOf<Order>({.keep_replies = kRetryWindow, .keep_json = true}),
-          quern::KindOf<Front>({.stateless_workers = 8}),
-          quern::WorkflowKind<Refund>({}, provider),
-          quern::SchedulesKind()};  // schedules wake the workflows
+  // Queries find these grains in all datacenters, whatever the home rule says.
+  const quern::GrainPlacement global{.scope = quern::GrainScope::kGlobal};
+  return {
+      quern::KindOf<Product>({.placement = global, .keep_json = true, .transactional = true}),
+      quern::KindOf<Wallet>(
+          {.keep_replies = kRetryWindow, .keep_events = true, .transactional = true}),
+      quern::KindOf<Order>({.placement = global, .keep_replies = kRetryWindow, .keep_json = true}),
+      quern::KindOf<Front>({.stateless_workers = 8}),
+      quern::WorkflowKind<Refund>({}, provider),
+      quern::SchedulesKind()};  // schedules wake the workflows
 }
 
 }  // namespace market

@@ -71,6 +71,39 @@ TEST(HistoryNodeTest, TwoDatacentersShareTheHistoryOfGlobalGrains) {
   EXPECT_EQ((Query<AccountApi, Balance>(east->system()).value().rows.size()), 2U);
 }
 
+TEST(HistoryNodeTest, AQueryThatCouldMissTheStoreOfAnotherDatacenterIsRefusedUnlessItIsLocal) {
+  postgres::Server server;
+  const auto start = [&](const std::string& datacenter) {
+    const auto kind = [](const char* name, GrainScope scope) {
+      return KindOf<Account>(
+          {.kind = name, .placement = {.scope = scope}, .keep_events = true, .keep_json = true});
+    };
+    ClusterNodeOptions options =
+        NodeWith({kind("account", GrainScope::kAutomatic), kind("each", GrainScope::kDatacenter),
+                  kind("global", GrainScope::kGlobal)});
+    options.datacenter = datacenter;
+    options.global_control_plane = "embedded";
+    options.state_store = options.global_state_store = server->url();
+    options.home = [](const GrainId& id) { return id.kind == "account" ? id.key : ""; };
+    return ClusterNode::Start(options).value();
+  };
+  const auto west = start("west");
+  const auto query = [](ClusterNode& node, const QueryOptions& options) {
+    return Query<AccountApi, Balance>(node.system(), options).status();
+  };
+  ASSERT_THAT(PayOn(*west, "west", 1), IsOk());
+  EXPECT_THAT(query(*west, {}), IsOk());
+
+  const auto east = start("east");
+
+  for (const char* kind : {"account", "each"}) {
+    EXPECT_THAT(query(*east, {.kind = kind}),
+                StatusIs(Code::kFailedPrecondition, HasSubstr("datacenter west: set")));
+    EXPECT_THAT(query(*east, {.kind = kind, .local = true}), IsOk());
+  }
+  EXPECT_THAT(query(*east, {.kind = "global"}), IsOk());
+}
+
 TEST(HistoryNodeTest, AProjectionOutlivesTheCrashOfItsReceiversNodeInATestCluster) {
   struct Shared : MemoryStateStore {
     bool seen_by_other_processes() const override { return true; }

@@ -152,6 +152,18 @@ TEST_P(QueryTest, ConditionsCompareEachTypeAsCppDoes) {
             "a");
 }
 
+TEST(SqlTest, ATimeBeyondTheRangeOfWallTimeKeepsItsValueOrIsRefused) {
+  Sql sql;
+  WallTime read;
+
+  sql.Add("$1", std::chrono::sys_days(std::chrono::year(9999) / 12 / 31));
+
+  const std::string text = std::get<std::string>(sql.Take().at(0).values.at(0));
+  EXPECT_EQ(text, "9999-12-31T00:00:00.000000000Z");
+  EXPECT_FALSE(internal::ReadColumn(text, read));
+  EXPECT_TRUE(internal::ReadColumn(Sql::TextOf(WallTime::min()), read));
+}
+
 TEST_P(QueryTest, PagesFollowTheOrderWithTiesAndEmptyValues) {
   EXPECT_EQ(Keys({.limit = 2}), "Ba|cd");
   EXPECT_EQ(Keys({.descending = true, .limit = 3}), "dca|B");
@@ -196,12 +208,10 @@ TEST_P(WrongQueryTest, TheErrorNamesTheMistake) {
 
   EXPECT_THAT(Where({"address.town", Is::kEqual, "x"}),
               HasSubstr("\"address.town\" does not exist; there are city"));
-  EXPECT_THAT(Where({"id", Is::kEqual, "9"}),
-              HasSubstr("\"id\" must be compared with a finite number"));
+  EXPECT_THAT(Where({"id", Is::kEqual, "9"}), HasSubstr("\"id\" must be compared with a number"));
   EXPECT_THAT(Where({"stage", Is::kEqual, "Lost"}), HasSubstr("one of Open, Shipped"));
   EXPECT_THAT(Where({"stage", Is::kBelow, Stage::kOpen}), HasSubstr("only kEqual and kNotEqual"));
-  EXPECT_THAT(Where({"address.city", Is::kEqual, std::string(1, '\0')}),
-              HasSubstr("without zero bytes"));
+  EXPECT_THAT(Where({"address.city", Is::kEqual, 1}), HasSubstr("with a text"));
   EXPECT_THAT(Keys({.order_by = "address"}), HasSubstr("has no order"));
   EXPECT_THAT(Keys({.limit = kQueryLimitMax + 1}), HasSubstr("a limit from 1 to 1000"));
   EXPECT_THAT(Keys({.page = "?"}), HasSubstr("`page` is not"));

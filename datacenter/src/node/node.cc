@@ -12,6 +12,7 @@
 #include "node/node_options.h"
 #include "node/node_port.h"
 #include "node/schedule_port.h"
+#include "node/store_facts.h"
 #include "node/topic_port.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/internal/load_meter.h"
@@ -272,6 +273,7 @@ class NodeImpl : public Node {
   void OnDatacenters() {
     if (executor_->stopped()) return;
     router_.scopes().OnDatacenters(registry_.All());
+    NoteStoreFacts(system_, options_, registry_.All());
     locator_->OnDatacenters();
     homes_->OnDatacenters();
     if (schedules_ != nullptr) schedules_->Update();

@@ -8,6 +8,8 @@
 #include "projection/json_check.h"
 #include "projection/query_plan.h"
 #include "quern/runtime/internal/await_answer.h"
+#include "quern/runtime/internal/foreign_stores.h"
+#include "quern/runtime/internal/json_writer.h"
 #include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/system_access.h"
 
@@ -16,7 +18,25 @@ namespace {
 
 using internal::JsonRow;
 using internal::JsonRows;
-using AddRow = std::function<Status(const std::string&, uint32_t, std::string_view)>;
+using AddRow = internal::AddQueryRow;
+
+// A home rule is code, so any grain of a kind with kAutomatic may be one that it ties to another datacenter.
+Status CheckSeesAllStores(System& system, const std::string& kind) {
+  const auto& stores = system.Service<internal::ForeignStores>();
+  internal::ForeignStores::Facts facts = stores.Get();
+  if (facts.datacenter.empty()) return absl::OkStatus();
+  const GrainOptions* const hosted = HostedOptions(system, kind);
+  const GrainScope scope = hosted != nullptr ? hosted->placement.scope : facts.scopes[kind];
+  const bool is_global =
+      scope == GrainScope::kGlobal ||
+      (scope == GrainScope::kAutomatic && facts.claims_homes && !stores.has_home_rule());
+  if (is_global && facts.shares_global_store) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "it would miss the grains in the store of datacenter " + facts.datacenter +
+      ": set QueryOptions::local to accept that" +
+      (facts.shares_global_store ? ", or host the kind with placement.scope = GrainScope::kGlobal"
+                                 : ""));
+}
 
 // Merges the pages of all sources. Nothing may follow the last row of a source that has more.
 StatusOr<JsonRows> FindInAll(System& system, const Sources& sources,
@@ -42,7 +62,8 @@ StatusOr<JsonRows> FindInAll(System& system, const Sources& sources,
 }
 
 Status PassRow(const JsonRow& row, const std::vector<internal::KindDescription>& kinds,
-               const StateReader& reader, const AddRow& add) {
+               const StateReader& reader, const AddRow& add,
+               const std::function<bool(const void*)>& keeps) {
   const StatusOr<internal::RecordContent> record = internal::DecodeRecord(row.state);
   if (!record.ok()) return record.status();
   // A Journal has not saved its value since its kind got keep_json.
@@ -52,32 +73,84 @@ Status PassRow(const JsonRow& row, const std::vector<internal::KindDescription>&
     if (Status same = kind.CheckRenames(reader.schema, record->value.bytes); !same.ok())
       return same;
   }
-  return add(row.place.key, record->value.version, record->value.bytes);
+  return add(row.place.key, record->value.version, record->value.bytes, keeps);
 }
 
-StatusOr<std::string> FindAndPass(System& system, const StatusOr<internal::JsonQuery>& query,
+// Decides which of the states that a store has found are the rows of a page.
+class PageFilter {
+ public:
+  PageFilter(const QueryPlan& plan, const internal::Schema& schema)
+      : plan_(plan), schema_(schema) {}
+
+  bool Keeps(const JsonRow& row, const void* value) {
+    if (plan_.exact_tests.empty()) return true;
+    std::string json;
+    error_.Update(AppendJsonOfValue(internal::JsonShape::Of(schema_), value, &json,
+                                    internal::JsonStyle::kExact));
+    const auto holds = [&](const internal::JsonTest& test) { return test.HoldsFor(json); };
+    if (!std::ranges::all_of(plan_.exact_tests, holds)) return false;
+    has_more_ = rows_ == plan_.query.limit || bytes_ >= internal::kHistoryPageBytes;
+    if (has_more_) return false;
+    ++rows_;
+    bytes_ += row.state.data.size();
+    last_ = row.place;
+    return true;
+  }
+
+  // Returns true once a row has matched that the page has no room for.
+  bool has_more() const { return has_more_; }
+  const internal::JsonPlace& last() const { return last_; }
+  const Status& error() const { return error_; }
+
+ private:
+  const QueryPlan& plan_;
+  const internal::Schema& schema_;
+  size_t rows_ = 0;
+  size_t bytes_ = 0;
+  internal::JsonPlace last_;
+  bool has_more_ = false;
+  Status error_;
+};
+
+StatusOr<std::string> FindAndPass(System& system, StatusOr<QueryPlan> plan,
                                   const QueryOptions& options, const StateReader& reader,
                                   const AddRow& add) {
-  if (!query.ok()) return query.status();
-  const StatusOr<Sources> sources = SourcesOf(system, query->kind, options.state_store);
+  if (!plan.ok()) return plan.status();
+  internal::JsonQuery& query = plan->query;
+  const StatusOr<Sources> sources = SourcesOf(system, query.kind, options.state_store);
   if (!sources.ok()) return sources.status();
-  const JsonCheck check(system, *query, reader, options.timeout);
+  if (Status all = options.local ? Status() : CheckSeesAllStores(system, query.kind); !all.ok())
+    return all;
+  const JsonCheck check(system, query, reader, options.timeout);
   std::vector<internal::KindDescription> kinds;
   for (internal::HistoryTables* tables : *sources) {
     StatusOr<internal::KindDescription> kind = check.Await(tables);
     if (!kind.ok()) return kind.status();
     kinds.push_back(*std::move(kind));
   }
-  const StatusOr<JsonRows> found = FindInAll(system, *sources, *query, options);
-  if (!found.ok()) return found.status();
-  for (const JsonRow& row : found->rows) {
-    Status passed;
-    internal::DecodeFor(system, [&] { passed = PassRow(row, kinds, reader, add); });
-    if (passed.ok()) continue;
-    return absl::DataLossError("the state of " + row.place.key +
-                               " does not parse: " + std::string(passed.message()));
-  }
-  return found->has_more ? PageToken(*query, found->rows.back().place) : std::string();
+  PageFilter page(*plan, *reader.schema);
+  const Time deadline = TimeAfter(system.clock().Now(), options.timeout);
+  do {
+    const StatusOr<JsonRows> found = FindInAll(system, *sources, query, options);
+    if (!found.ok()) return found.status();
+    for (const JsonRow& row : found->rows) {
+      const auto keeps = [&](const void* value) { return page.Keeps(row, value); };
+      Status passed;
+      internal::DecodeFor(system, [&] { passed = PassRow(row, kinds, reader, add, keeps); });
+      passed.Update(page.error());
+      if (!passed.ok()) {
+        return absl::DataLossError("the state of " + row.place.key +
+                                   " does not parse: " + std::string(passed.message()));
+      }
+      if (page.has_more()) return PageToken(query, page.last());
+    }
+    if (!found->has_more) return std::string();
+    if (plan->exact_tests.empty()) return PageToken(query, found->rows.back().place);
+    query.after = found->rows.back().place;
+  } while (system.clock().Now() < deadline);
+  return absl::UnavailableError(
+      "the timeout has passed while it compared states with a time outside the years 1 to 9999, "
+      "or with a text that has zero bytes or U+FFFD or is no UTF-8");
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <limits>
 #include <utility>
 #include <vector>
 
@@ -13,7 +14,7 @@
 #include <absl/strings/str_split.h>
 
 #include "quern/runtime/internal/json_field.h"
-#include "quern/runtime/sql.h"
+#include "quern/runtime/internal/json_writer.h"
 
 namespace quern::projection {
 namespace {
@@ -25,13 +26,38 @@ using internal::KnownField;
 using internal::WrongField;
 using Sort = KnownField::Sort;
 
-// Returns nothing unless the value is a finite number.
-JsonValue NumberText(const QueryValue& given) {
-  const auto write = []<typename T>(const T& value) -> JsonValue {
+template <typename N, typename... Format>
+std::string DigitsOf(N number, Format... format) {
+  char digits[32];
+  return {digits, std::to_chars(std::begin(digits), std::end(digits), number, format...).ptr};
+}
+
+std::string InfinityText(double sign) {
+  return absl::StrCat(sign < 0 ? "-" : "", internal::kJsonInfinity);
+}
+
+// Stores compare decimal texts, so a number gets the digits that the field would have with that value.
+template <typename N>
+JsonValue NumberTextFor(const JsonShape& shape, N number) {
+  const auto real = static_cast<double>(number);
+  if (std::isnan(real)) return std::nullopt;
+  if (std::isinf(real)) return InfinityText(real);
+  if (shape.form == JsonShape::Form::kInteger) {
+    if (std::is_integral_v<N>) return DigitsOf(number);
+    const bool is_whole = std::abs(real) <= 0x1p64 && real == std::trunc(real);
+    return is_whole ? DigitsOf(real, std::chars_format::fixed) : DigitsOf(real);
+  }
+  if (shape.schema->kind == internal::SchemaKind::kFloat &&
+      std::abs(real) <= std::numeric_limits<float>::max() && static_cast<float>(real) == real)
+    return DigitsOf(static_cast<float>(real));
+  return DigitsOf(real);
+}
+
+// Returns nothing unless the value is a number.
+JsonValue NumberText(const JsonShape& shape, const QueryValue& given) {
+  const auto write = [&]<typename T>(const T& value) -> JsonValue {
     if constexpr (std::is_arithmetic_v<T> && !std::same_as<T, bool>) {
-      if (!std::isfinite(static_cast<double>(value))) return std::nullopt;
-      char digits[32];
-      return std::string(digits, std::to_chars(std::begin(digits), std::end(digits), value).ptr);
+      return NumberTextFor(shape, value);
     } else {
       return std::nullopt;
     }
@@ -39,16 +65,27 @@ JsonValue NumberText(const QueryValue& given) {
   return std::visit(write, given.value);
 }
 
+// Returns a text or a time as JSON of this style has it.
+std::string StyledText(const QueryValue& given, internal::JsonStyle style) {
+  std::string json = R"({"v":)";
+  if (const auto* const time = std::get_if<internal::FarTime>(&given.value)) {
+    AppendJsonTime(time->seconds, time->nanos, style, &json);
+  } else {
+    AppendJsonText(std::get<std::string>(given.value), style, &json);
+  }
+  return internal::ValueOfField(json + "}", {{"v"}}).value_or("");
+}
+
 JsonValue EnumeratorText(const JsonShape& shape, const QueryValue& given) {
   const std::vector<std::string>& names = shape.enumerators;
   if (const auto* const name = std::get_if<std::string>(&given.value)) {
     return name->empty() || std::ranges::count(names, *name) == 0 ? JsonValue() : *name;
   }
-  JsonValue number = NumberText(given);
-  size_t index = 0;
-  const bool is_named = number.has_value() && absl::SimpleAtoi(*number, &index) &&
-                        index < names.size() && !names[index].empty();
-  return is_named ? names[index] : number;
+  // An index of SQLite would round a larger number.
+  int64_t number = 0;
+  if (!absl::SimpleAtoi(NumberText(shape, given).value_or(""), &number)) return std::nullopt;
+  const auto index = static_cast<size_t>(number);
+  return index < names.size() && !names[index].empty() ? names[index] : DigitsOf(number);
 }
 
 // Returns the text that the field has if it equals the value, or what the field takes instead.
@@ -57,19 +94,19 @@ StatusOr<std::string> TextFor(const KnownField& known, const QueryValue& given) 
     if (text.has_value()) return *std::move(text);
     return absl::InvalidArgumentError(wanted);
   };
-  const auto* const text = std::get_if<std::string>(&given.value);
+  const auto stored_if = [&](bool fits) {
+    return fits ? StyledText(given, internal::JsonStyle::kStored) : JsonValue();
+  };
   const auto* const flag = std::get_if<bool>(&given.value);
-  const auto* const time = std::get_if<WallTime>(&given.value);
   switch (known.sort) {
     case Sort::kNumber:
-      return or_else(NumberText(given), "a finite number");
+      return or_else(NumberText(*known.shape, given), "a number other than NaN");
     case Sort::kText:
-      return or_else(text != nullptr && IsStorableText(*text) ? *text : JsonValue(),
-                     "a text in UTF-8 without zero bytes");
+      return or_else(stored_if(std::holds_alternative<std::string>(given.value)), "a text");
     case Sort::kBool:
       return or_else(flag == nullptr ? JsonValue() : *flag ? "true" : "false", "a bool");
     case Sort::kTime:
-      return or_else(time == nullptr ? JsonValue() : Sql::TextOf(*time), "a WallTime");
+      return or_else(stored_if(std::holds_alternative<internal::FarTime>(given.value)), "a time");
     case Sort::kEnum: {
       std::vector<std::string> names = known.shape->enumerators;
       std::erase(names, "");
@@ -81,7 +118,22 @@ StatusOr<std::string> TextFor(const KnownField& known, const QueryValue& given) 
   }
 }
 
-StatusOr<internal::JsonTest> PlanTest(const JsonShape& root, const Condition& condition) {
+// Returns a test of stored JSON that misses no state for which `test` holds, if its value is ambiguous there.
+internal::JsonTest Widened(internal::JsonTest test, Sort sort, const std::string& stored) {
+  const bool is_first = stored.starts_with('0');
+  const bool is_narrow =
+      sort == Sort::kText ? !test.below && !test.above : !(is_first ? test.above : test.below);
+  if (!is_narrow) return {.field = std::move(test.field), .below = true, .above = true};
+  if (sort == Sort::kText) return test;
+  return {.field = std::move(test.field),
+          .value = stored.substr(0, stored.find('.')) + (is_first ? ".999999999Z" : ".000000000Z"),
+          .below = is_first,
+          .equal = true,
+          .above = !is_first};
+}
+
+StatusOr<internal::JsonTest> PlanTest(const JsonShape& root, const Condition& condition,
+                                      std::vector<internal::JsonTest>& exact_tests) {
   const StatusOr<KnownField> known = FindField(root, condition.field);
   if (!known.ok()) return known.status();
   const Is is = condition.is;
@@ -100,8 +152,13 @@ StatusOr<internal::JsonTest> PlanTest(const JsonShape& root, const Condition& co
     return WrongField(condition.field,
                       "must be compared with " + std::string(text.status().message()));
   }
-  test.value = *std::move(text);
-  return test;
+  test.value = *text;
+  const bool is_ambiguous = known->sort == Sort::kTime
+                                ? internal::IsAmbiguousTime(*text)
+                                : known->sort == Sort::kText && internal::IsAmbiguousText(*text);
+  if (!is_ambiguous) return test;
+  exact_tests.emplace_back(test).value = StyledText(condition.value, internal::JsonStyle::kExact);
+  return Widened(std::move(test), known->sort, *text);
 }
 
 // A token has three lines: this one, the key, and the value if it is present.
@@ -110,10 +167,11 @@ std::string OrderLine(const internal::JsonQuery& query) {
   return absl::StrCat(StableHash(order, query.descending ? 1 : 0) % 1'000'000);
 }
 
-bool IsPlainNumber(const std::string& text) {
+JsonValue NumberInToken(const std::string& text) {
   double number = 0;
-  return text.find_first_not_of("0123456789+-.e") == text.npos && absl::SimpleAtod(text, &number) &&
-         std::isfinite(number);
+  if (text.find_first_not_of("0123456789+-.e") != text.npos || !absl::SimpleAtod(text, &number))
+    return std::nullopt;
+  return std::isinf(number) ? InfinityText(number) : text;
 }
 
 StatusOr<internal::JsonPlace> ReadPageToken(const internal::JsonQuery& query,
@@ -123,9 +181,9 @@ StatusOr<internal::JsonPlace> ReadPageToken(const internal::JsonQuery& query,
     const std::vector<std::string> lines = absl::StrSplit(text, absl::MaxSplits('\n', 2));
     if (lines.size() == 2 && lines[0] == OrderLine(query))
       return internal::JsonPlace{.key = lines[1]};
-    if (lines.size() == 3 && lines[0] == OrderLine(query) && !query.order.path.empty() &&
-        (!query.order.is_number || IsPlainNumber(lines[2]))) {
-      return internal::JsonPlace{lines[2], lines[1]};
+    if (lines.size() == 3 && lines[0] == OrderLine(query) && !query.order.path.empty()) {
+      JsonValue value = query.order.is_number ? NumberInToken(lines[2]) : lines[2];
+      if (value.has_value()) return internal::JsonPlace{std::move(value), lines[1]};
     }
   }
   return absl::InvalidArgumentError("`page` is not the `next` of a query with this kind and order");
@@ -139,8 +197,8 @@ std::string PageToken(const internal::JsonQuery& query, const internal::JsonPlac
   return absl::WebSafeBase64Escape(text);
 }
 
-StatusOr<internal::JsonQuery> PlanQuery(std::string_view kind, const internal::Schema& schema,
-                                        const QueryOptions& options) {
+StatusOr<QueryPlan> PlanQuery(std::string_view kind, const internal::Schema& schema,
+                              const QueryOptions& options) {
   if (Status valid = GrainId(kind, "key").Validate(); !valid.ok()) return valid;
   if (options.limit == 0 || options.limit > kQueryLimitMax ||
       options.where.size() > kQueryConditionsMax) {
@@ -149,10 +207,11 @@ StatusOr<internal::JsonQuery> PlanQuery(std::string_view kind, const internal::S
                                                    " conditions"));
   }
   const JsonShape& root = JsonShape::Of(schema);
-  internal::JsonQuery query{
-      .kind = std::string(kind), .descending = options.descending, .limit = options.limit};
+  QueryPlan plan{
+      {.kind = std::string(kind), .descending = options.descending, .limit = options.limit}};
+  internal::JsonQuery& query = plan.query;
   for (const Condition& condition : options.where) {
-    StatusOr<internal::JsonTest> test = PlanTest(root, condition);
+    StatusOr<internal::JsonTest> test = PlanTest(root, condition, plan.exact_tests);
     if (!test.ok()) return test.status();
     query.tests.push_back(*std::move(test));
   }
@@ -161,11 +220,11 @@ StatusOr<internal::JsonQuery> PlanQuery(std::string_view kind, const internal::S
     if (!known.ok()) return known.status();
     query.order = known->field;
   }
-  if (options.page.empty()) return query;
+  if (options.page.empty()) return plan;
   StatusOr<internal::JsonPlace> after = ReadPageToken(query, options.page);
   if (!after.ok()) return after.status();
   query.after = *std::move(after);
-  return query;
+  return plan;
 }
 
 }  // namespace quern::projection

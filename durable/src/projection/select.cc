@@ -23,14 +23,15 @@ bool ReadColumn(const std::string& text, std::string& value) {
   return true;
 }
 
-// A text in RFC 3339, or a timestamp of PostgreSQL. One without a zone is in UTC.
+// A text in RFC 3339, or a timestamp of PostgreSQL. One without a zone is in UTC. One outside the years
+// 1677 to 2262 does not fit.
 bool ReadColumn(const std::string& text, WallTime& value) {
   for (const char* const format :
        {"%Y-%m-%d%ET%H:%M:%E*S%Ez", "%Y-%m-%d %H:%M:%E*S%E*z", "%Y-%m-%d %H:%M:%E*S"}) {
     absl::Time time;
     if (!absl::ParseTime(format, text, &time, nullptr)) continue;
     value = WallTime(std::chrono::nanoseconds(absl::ToUnixNanos(time)));
-    return true;
+    return absl::FromUnixNanos(absl::ToUnixNanos(time)) == time;
   }
   return false;
 }

@@ -8,6 +8,7 @@
 #include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/channel/system_channels.h"
 #include "quern/channel/system_topics.h"
+#include "quern/runtime/internal/foreign_stores.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/internal/topic_bridge.h"
@@ -63,6 +64,7 @@ void PrepareSystem(System& system, const ClusterNodeOptions& options,
   system.network_port().SetServingUntil(kNever - Duration(1));
   UseDurableStore(system, queues);
   system.topics().SetNameClaims(SubscriptionLocks(system));
+  if (options.home != nullptr) system.Service<ForeignStores>().NoteHomeRule();
   if (has_global_states) system.Service<ScheduleHomesSlot>().Enable();
   if (options.stop_handler_timeout > kFeedFinishTimeout) {
     system.Service<SystemChannels>().SetFeedFinishTimeout(options.stop_handler_timeout);

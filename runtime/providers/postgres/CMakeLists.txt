@@ -14,6 +14,7 @@ quern_cc_library(
     src/histories.cc
     src/history_schema.cc
     src/history_sql.cc
+    src/index_list.cc
     src/json_indexes.cc
     src/json_sql.cc
     src/known_records.cc

@@ -7,6 +7,7 @@
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
 
+#include "quern/runtime/internal/json_writer.h"
 #include "quern/runtime/internal/utf8.h"
 
 namespace quern::internal {
@@ -50,6 +51,33 @@ Status WrongField(const std::string& name, const std::string& why) {
 
 bool IsStorableText(std::string_view text) { return IsUtf8(text) && text.find('\0') == text.npos; }
 
+bool IsAmbiguousText(std::string_view stored) { return stored.find("\xEF\xBF\xBD") != stored.npos; }
+
+bool IsAmbiguousTime(std::string_view stored) {
+  return stored.starts_with("0001-01-01T00:00:00") || stored.starts_with("9999-12-31T23:59:59");
+}
+
+Status CheckUniqueValues(const Schema& schema, const void* value, std::string_view json,
+                         const std::vector<std::string>& fields,
+                         const std::vector<JsonValue>& before) {
+  for (size_t i = 0; i < fields.size(); ++i) {
+    const JsonField field{absl::StrSplit(fields[i], '.')};
+    const JsonValue stored = ValueOfField(json, field);
+    if (!stored.has_value() || (i < before.size() && stored == before[i]) ||
+        (!IsAmbiguousText(*stored) && !IsAmbiguousTime(*stored)))
+      continue;
+    std::string exact;
+    Status written = AppendJsonOfValue(JsonShape::Of(schema), value, &exact, JsonStyle::kExact);
+    if (!written.ok()) return written;
+    if (ValueOfField(exact, field) == stored) continue;
+    return WrongField(fields[i], IsAmbiguousText(*stored)
+                                     ? "is unique, so it must be UTF-8 without zero bytes: encode "
+                                       "other bytes, for example in hexadecimal"
+                                     : "is unique, so it must be a time in the years 1 to 9999");
+  }
+  return absl::OkStatus();
+}
+
 StatusOr<KnownField> FindField(const JsonShape& root, const std::string& name) {
   if (!IsStorableText(name)) return WrongField(name, "is no UTF-8 without zero bytes");
   const std::vector<std::string> path = absl::StrSplit(name, '.');
@@ -72,7 +100,13 @@ StatusOr<KnownField> FindField(const JsonShape& root, const std::string& name) {
     shape = json_field::Unwrapped(found->shape);
   }
   const KnownField::Sort sort = json_field::SortOf(*shape);
-  return KnownField{{path, sort == KnownField::Sort::kNumber}, shape, sort};
+  const bool is_number = sort == KnownField::Sort::kNumber;
+  return KnownField{{.path = path,
+                     .is_number = is_number,
+                     .is_real = is_number && shape->form != JsonShape::Form::kInteger,
+                     .is_unbounded = sort == KnownField::Sort::kText},
+                    shape,
+                    sort};
 }
 
 StatusOr<KnownField> FindOrderedField(const JsonShape& root, const std::string& name) {

@@ -42,12 +42,19 @@ void AppendFraction(int32_t nanos, bool all_digits, std::string* out) {
 }
 
 void AppendTimeText(WireTime time, JsonStyle style, std::string* out) {
+  if (style == JsonStyle::kExact && (time.seconds < kJsonTimeMin || time.seconds > kJsonTimeMax)) {
+    // These two marks are below and above all digits.
+    absl::StrAppend(out, time.seconds < 0 ? "\"-" : "\"~",
+                    absl::Dec(static_cast<uint64_t>(time.seconds), absl::kZeroPad20));
+    AppendFraction(time.nanos, /*all_digits=*/true, out);
+    return out->push_back('"');
+  }
   const absl::CivilSecond at =
       absl::CivilSecond(1970) + std::clamp(time.seconds, kJsonTimeMin, kJsonTimeMax);
   const auto two = [](int number) { return absl::Dec(number, absl::kZeroPad2); };
   absl::StrAppend(out, "\"", absl::Dec(at.year(), absl::kZeroPad4), "-", two(at.month()), "-",
                   two(at.day()), "T", two(at.hour()), ":", two(at.minute()), ":", two(at.second()));
-  AppendFraction(std::max(time.nanos, 0), style == JsonStyle::kStored, out);
+  AppendFraction(std::max(time.nanos, 0), style != JsonStyle::kPublic, out);
   out->append("Z\"");
 }
 
@@ -231,16 +238,7 @@ class JsonWriter {
     }
   }
 
-  void Text(std::string_view text) {
-    *out_ += '"';
-    for (size_t zero = 0; style_ == JsonStyle::kStored && (zero = text.find('\0')) != text.npos;) {
-      AppendEscaped(text.substr(0, zero), out_);
-      out_->append("\xEF\xBF\xBD");
-      text.remove_prefix(zero + 1);
-    }
-    AppendEscaped(text, out_);
-    *out_ += '"';
-  }
+  void Text(std::string_view text) { AppendJsonText(text, style_, out_); }
 
   bool Integer(const JsonShape& shape, WireInput& in) {
     uint64_t bits = 0;
@@ -313,8 +311,9 @@ Status AppendJson(const JsonShape& shape, std::string_view bytes, JsonStyle styl
                              " as JSON: it is nested too deeply, or its bytes are not its own");
 }
 
-Status AppendJsonOfValue(const JsonShape& shape, const void* value, std::string* out) {
-  if (JsonWriter(JsonStyle::kPublic, out).InMemory(shape, value)) return absl::OkStatus();
+Status AppendJsonOfValue(const JsonShape& shape, const void* value, std::string* out,
+                         JsonStyle style) {
+  if (JsonWriter(style, out).InMemory(shape, value)) return absl::OkStatus();
   return absl::DataLossError("cannot write " + std::string(StructName(*shape.schema)) +
                              " as JSON: it is nested too deeply, or a variant has no value");
 }
@@ -331,6 +330,25 @@ void AppendJsonInteger(uint64_t bits, bool is_signed, JsonStyle style, std::stri
 }
 
 void AppendJsonReal(double number, std::string* out) { AppendAnyReal(number, out); }
+
+void AppendJsonText(std::string_view text, JsonStyle style, std::string* out) {
+  *out += '"';
+  for (size_t zero = 0; style == JsonStyle::kStored && (zero = text.find('\0')) != text.npos;) {
+    AppendEscaped(text.substr(0, zero), out);
+    out->append("\xEF\xBF\xBD");
+    text.remove_prefix(zero + 1);
+  }
+  if (style == JsonStyle::kExact) {
+    out->append(absl::CEscape({text.data(), text.size()}));
+  } else {
+    AppendEscaped(text, out);
+  }
+  *out += '"';
+}
+
+void AppendJsonTime(int64_t seconds, int32_t nanos, JsonStyle style, std::string* out) {
+  AppendTimeText({seconds, nanos}, style, out);
+}
 
 void AppendJsonTime(WallTime time, JsonStyle style, std::string* out) {
   const auto seconds = std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();

@@ -7,6 +7,7 @@
 
 #include "codec/own_layout.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/json_field.h"
 #include "quern/runtime/internal/json_writer.h"
 #include "record/record.h"
 
@@ -167,6 +168,12 @@ Status RecordValue::Collect(bool clears, Encoded& encoded) {
   if (!written.ok()) return CannotStore("its state", written);
   if (keeps_json_ && !clears) {
     if (Status json = WriteJson(view, encoded.json); !json.ok()) return json;
+    const std::vector<std::string>& unique = record_.host()->options().unique;
+    if (!unique.empty()) {
+      Status exact =
+          CheckUniqueValues(*view.schema, view.value, encoded.json, unique, unique_values_);
+      if (!exact.ok()) return exact;
+    }
     encoded.changes_unique = NoteUniqueValues(encoded.json);
     if (encoded.changes_unique) record_.host()->NoteUniqueChange();
   }

@@ -5,13 +5,15 @@
 
 namespace quern {
 
-std::string Sql::TextOf(WallTime time) {
-  std::string quoted;
-  internal::AppendJsonTime(time, internal::JsonStyle::kStored, &quoted);
-  return quoted.substr(1, quoted.size() - 2);
-}
+std::string Sql::TextOf(WallTime time) { return internal::FarTime::Of(time).Text(); }
 
 namespace internal {
+
+std::string FarTime::Text() const {
+  std::string quoted;
+  AppendJsonTime(seconds, nanos, JsonStyle::kStored, &quoted);
+  return quoted.substr(1, quoted.size() - 2);
+}
 
 size_t HistoryBytes(const StateSnapshot& snapshot) {
   constexpr size_t kBytesPerEvent = 48;  // its numbers, and the lengths of its texts

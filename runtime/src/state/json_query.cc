@@ -70,19 +70,22 @@ int CompareJsonValues(const JsonValue& a, const JsonValue& b, bool are_numbers) 
   return absl::SimpleAtod(*a, &x) && absl::SimpleAtod(*b, &y) ? OrderOfTwo(x, y) : 0;
 }
 
-bool PassesTest(std::string_view json, const JsonTest& test) {
-  const JsonValue value = ValueOfField(json, test.field);
-  if (test.value.has_value() && !value.has_value()) return false;
-  const int order = CompareJsonValues(value, test.value, test.field.is_number);
-  return order < 0 ? test.below : order > 0 ? test.above : test.equal;
-}
-
 }  // namespace
+
+bool JsonTest::HoldsFor(std::string_view json) const {
+  const JsonValue found = ValueOfField(json, field);
+  if (value.has_value() && !found.has_value()) return false;
+  const int order = CompareJsonValues(found, value, field.is_number);
+  return order < 0 ? below : order > 0 ? above : equal;
+}
 
 JsonValue ValueOfField(std::string_view json, const JsonField& field) {
   for (const std::string& name : field.path) json = JsonMember(json, name);
   if (field.path.empty() || json.empty() || json == "null") return std::nullopt;
   if (!field.is_number) return json[0] == '"' ? UnquotedJson(json) : std::string(json);
+  if (json == "-0") return "0";
+  if (json == R"("Infinity")") return kJsonInfinity;
+  if (json == R"("-Infinity")") return std::string("-") + kJsonInfinity;
   if (json[0] != '-' && !absl::ascii_isdigit(static_cast<unsigned char>(json[0])))
     return std::nullopt;
   return std::string(json);
@@ -95,7 +98,7 @@ bool JsonQuery::Precedes(const JsonPlace& a, const JsonPlace& b) const {
 }
 
 bool JsonScan::Add(std::string_view key, std::string_view json) {
-  const auto passes = [json](const JsonTest& test) { return PassesTest(json, test); };
+  const auto passes = [json](const JsonTest& test) { return test.HoldsFor(json); };
   if (!std::ranges::all_of(query_.tests, passes)) return true;
   JsonPlace place{ValueOfField(json, query_.order), std::string(key)};
   if (query_.after.has_value() && !query_.Precedes(*query_.after, place)) return true;

@@ -13,7 +13,8 @@ std::string JsonIndex::ToString() const {
 
 std::string JsonIndex::Digest() const {
   std::string types = is_unique ? "unique" : "plain";
-  for (const JsonField& field : fields) types += field.is_number ? " number" : " text";
+  for (const JsonField& field : fields)
+    types += field.is_real ? " real" : field.is_number ? " number" : " text";
   return absl::StrCat(absl::Hex(StableHash({types, ToString()}, 0), absl::kZeroPad16))
       .substr(0, 12);
 }

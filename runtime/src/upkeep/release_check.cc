@@ -5,9 +5,9 @@
 
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
-#include <absl/strings/str_split.h>
 
 #include "quern/runtime/internal/guarded_call.h"
+#include "quern/runtime/internal/json_field.h"
 #include "quern/runtime/internal/json_shape.h"
 #include "quern/runtime/internal/json_writer.h"
 #include "quern/runtime/internal/kind_upkeep.h"
@@ -79,7 +79,8 @@ Status ReleaseCheck::NoteUniqueValues(const std::string& key, const std::string&
       !AppendJson(JsonShape::Of(*type_.schema), bytes, JsonStyle::kStored, &json).ok())
     return absl::OkStatus();
   for (const std::string& field : release_.unique) {
-    const JsonValue value = ValueOfField(json, {absl::StrSplit(field, '.')});
+    const StatusOr<KnownField> known = FindField(JsonShape::Of(*type_.schema), field);
+    const JsonValue value = known.ok() ? ValueOfField(json, known->field) : JsonValue();
     if (value.has_value() && !holders_[field].emplace(*value, key).second) {
       return absl::AlreadyExistsError(absl::StrCat(
           "its unique field ", field, " has the same value as that of ", holders_[field][*value]));

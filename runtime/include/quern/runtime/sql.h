@@ -7,6 +7,7 @@
 #ifndef QUERN_RUNTIME_SQL_H_
 #define QUERN_RUNTIME_SQL_H_
 
+#include <chrono>
 #include <concepts>
 #include <cstdint>
 #include <optional>
@@ -19,6 +20,31 @@
 #include "quern/runtime/clock.h"
 
 namespace quern {
+namespace internal {
+
+// A time of the wall clock in any unit, as a state has it. A WallTime ends at the years 1677 and 2262.
+struct FarTime {
+  template <typename D>
+    requires std::convertible_to<D, std::chrono::nanoseconds>
+  static FarTime Of(std::chrono::time_point<WallTime::clock, D> time) {
+    const auto count = time.time_since_epoch().count();
+    int64_t parts = 0;
+    if (__builtin_mul_overflow(count, D::period::num, &parts))
+      parts = count > 0 ? INT64_MAX : INT64_MIN;
+    const int64_t rest = parts % D::period::den;
+    return {parts / D::period::den - (rest < 0 ? 1 : 0),
+            static_cast<int32_t>((rest < 0 ? rest + D::period::den : rest) *
+                                 (std::nano::den / D::period::den))};
+  }
+
+  // Returns it as stored JSON has it.
+  std::string Text() const;
+
+  int64_t seconds = 0;
+  int32_t nanos = 0;  // never negative
+};
+
+}  // namespace internal
 
 using SqlValue = std::variant<std::monostate, int64_t, double, std::string>;  // the first is NULL
 
@@ -30,7 +56,8 @@ struct SqlStatement {
 class Sql {
  public:
   // Adds one statement. Its text is a literal, so that no value can become part of it. A value is a
-  // number, a bool (1 or 0), a text, a WallTime (as text in RFC 3339), or an optional of one.
+  // number, a bool (1 or 0), a text, a time (as text in RFC 3339, which ends at the years 1 and 9999), or an
+  // optional of one.
   template <size_t N, typename... Values>
   void Add(const char (&text)[N], const Values&... values) {
     statements_.push_back({text, {ValueOf(values)...}});
@@ -50,7 +77,10 @@ class Sql {
   }
   static SqlValue ValueOf(double number) { return number; }
   static SqlValue ValueOf(std::string_view text) { return std::string(text); }
-  static SqlValue ValueOf(WallTime time) { return TextOf(time); }
+  template <typename D>
+  static SqlValue ValueOf(std::chrono::time_point<WallTime::clock, D> time) {
+    return internal::FarTime::Of(time).Text();
+  }
   template <typename T>
   static SqlValue ValueOf(const std::optional<T>& value) {
     return value.has_value() ? ValueOf(*value) : SqlValue();

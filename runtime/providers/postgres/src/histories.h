@@ -71,7 +71,7 @@ class Histories final : public internal::HistoryTables,
   Lane events_{database_.address, kReplayConnectionsMax};
   Lane projections_{database_.address, kProjectionConnectionsMax};
   Lane queries_{database_.address, kQueryConnectionsMax};
-  Lane indexes_{database_.address, 1};
+  Lane indexes_{database_.address, 2};  // one build may wait for a long transaction
   // It starts with the first kind or projection that uses the tables.
   mutable EventCleaner cleaner_{database_, events_};
   mutable std::atomic<bool> has_warned_ = false;

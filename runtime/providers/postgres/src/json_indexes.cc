@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 
@@ -17,22 +16,40 @@ namespace {
 
 using internal::IndexPlan;
 using internal::JsonIndex;
+using IndexState = IndexList::State;
 
-// A name has this prefix, 12 digits for the cluster and kind, 12 for the index, and its fields.
-constexpr char kIndexPrefix[] = "quern_json_";
-constexpr size_t kNameBytesBeforeFields = std::size(kIndexPrefix) - 1 + 12 + 1 + 12 + 1;
-constexpr size_t kIdentifierBytesMax = 63;
 constexpr Duration kTurnTimeout = std::chrono::seconds(10);
-
-constexpr char kListIndexes[] = R"(
-SELECT c.relname::text, i.indisvalid FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid
-WHERE i.indrelid = '{schema}.grain_json'::regclass AND starts_with(c.relname::text, $1::text))";
+constexpr Duration kBuildLookEvery = std::chrono::milliseconds(400);
+constexpr char kQueryCanceled[] = "57014";
 
 // Two concurrent builds on one table deadlock. The lock is that of an idle transaction on another connection, because
 // a pooler keeps no lock of a session. It has no snapshot, for which a build would wait.
 constexpr char kTakeTurn[] = R"(
 SELECT set_config('idle_in_transaction_session_timeout', '0', true);
 SELECT 1 WHERE pg_try_advisory_xact_lock(1366454894, '{schema}.grain_json'::regclass::oid::int))";
+constexpr char kAwaitTurn[] = R"(
+SET LOCAL lock_timeout = '2s';
+SELECT pg_advisory_xact_lock(1366454894, '{schema}.grain_json'::regclass::oid::int))";
+
+// A statement that begins so holds up no save. While it waits for another transaction, it gives way to one that does.
+constexpr char kGivesWay[] = "/* quern: gives way */ ";
+constexpr char kDisplace[] = R"(
+SELECT pg_cancel_backend(a.pid) FROM pg_stat_activity a
+WHERE a.datname = current_database() AND a.wait_event = 'virtualxid' AND starts_with(a.query, $1::text)
+  AND a.pid IN (SELECT pid FROM pg_locks WHERE relation = '{schema}.grain_json'::regclass))";
+
+// In this phase a unique index has all rows, and is enforced ("Building Indexes Concurrently" in the manual of
+// CREATE INDEX; "CREATE INDEX Progress Reporting").
+constexpr char kBuildBehindSnapshots[] = R"(
+FROM pg_stat_progress_create_index WHERE datname = current_database() AND phase = 'waiting for old snapshots'
+  AND index_relid = to_regclass(format('{schema}.%I', $1::text)))";
+
+// An index of an earlier version refuses the JSON of such a state, so the refresh could never end.
+constexpr char kLongStateWithoutJson[] = R"(
+SELECT 1 FROM {schema}.grain_state s
+WHERE cluster = $1 AND kind = $2 AND schema_version IS NOT NULL AND octet_length(data) > 2000
+  AND NOT EXISTS (SELECT FROM {schema}.grain_json j WHERE j.cluster = $1 AND j.kind = $2 AND j.key = s.key)
+LIMIT 1)";
 
 class IndexBuild {
  public:
@@ -41,71 +58,114 @@ class IndexBuild {
 
   // Returns true if there is nothing to do.
   StatusOr<bool> Look() {
-    const StatusOr<Rows> rows = session_.Run(kListIndexes, {prefix_});
-    if (!rows.ok()) return rows.status();
-    valid_.clear();
-    unwanted_.clear();
-    for (int row = 0; row < rows->size(); ++row) {
-      const std::string name(rows->Bytes(row, 0));
-      const bool is_valid = rows->Number(row, 1) != 0;
-      const bool is_wanted =
-          std::ranges::count(plan_.indexes, name, std::bind_front(&IndexBuild::NameOf, this)) != 0;
-      if (is_valid && is_wanted) {
-        valid_.push_back(name);
-      } else if (is_wanted || plan_.drops_others) {
-        unwanted_.push_back(name);
-      }
+    if (Status read = list_.Read(session_); !read.ok()) return read;
+    const auto is = [this](IndexState state) {
+      return [this, state](const JsonIndex& index) { return list_.StateOf(index) == state; };
+    };
+    if (only_enforces_ && std::ranges::any_of(plan_.indexes, is(IndexState::kOutdated))) {
+      const StatusOr<Rows> stuck = session_.Run(kLongStateWithoutJson, {cluster_, plan_.kind});
+      if (!stuck.ok()) return stuck.status();
+      only_enforces_ = stuck->size() == 0;
     }
-    return unwanted_.empty() &&
-           std::ranges::all_of(plan_.indexes, std::bind_front(&IndexBuild::Exists, this));
+    if (only_enforces_) return !IsUrgent();
+    return list_.Unwanted().empty() && std::ranges::all_of(plan_.indexes, is(IndexState::kGood));
   }
 
-  // An interrupted build leaves an invalid index ("Building Indexes Concurrently" in the manual of CREATE INDEX).
-  Status Run() {
+  // Returns true if saves wait for the build.
+  bool IsUrgent() const {
+    return std::ranges::any_of(plan_.indexes, std::bind_front(&IndexBuild::HoldsUpSaves, this));
+  }
+
+  // `turn` is idle, and holds the lock.
+  Status Run(Session& turn) {
     if (const StatusOr<bool> is_done = Look(); is_done.value_or(true)) return is_done.status();
     Status status = session_.has_pooler()
                         ? Status()
                         : session_.RunScript("SET statement_timeout = 0; SET lock_timeout = 0");
-    for (const std::string& name : unwanted_) {
-      if (status.ok()) status = Change(DropText(name));
-    }
     for (const JsonIndex& index : plan_.indexes) {
-      if (!status.ok() || Exists(index)) continue;
-      status = Change(CreateText(index));
-      if (!status.ok() && !session_.is_lost()) session_.TryScript(DropText(NameOf(index)));
-      if (absl::IsAlreadyExists(status)) return internal::RepeatedValues(index);
+      if (status.ok() && HoldsUpSaves(index)) status = Enforce(index, turn);
     }
+    // Duplicates that prevent a unique index must not hold up the other indexes.
+    const bool may_continue = status.ok() || absl::IsFailedPrecondition(status);
+    if (may_continue && !only_enforces_) status.Update(Complete());
     return status.ok() ? Change("ANALYZE {schema}.grain_json") : status;
   }
 
  private:
-  std::string NameOf(const JsonIndex& index) const {
-    std::string fields = index.ToString();
-    std::erase(fields, ' ');
-    return absl::StrCat(prefix_, index.Digest(), "_", fields).substr(0, kIdentifierBytesMax);
+  bool HoldsUpSaves(const JsonIndex& index) const {
+    return index.is_unique && list_.StateOf(index) < IndexState::kEnforced;
   }
-  bool Exists(const JsonIndex& index) const {
-    return std::ranges::count(valid_, NameOf(index)) != 0;
+
+  // Builds a unique index, but does not wait for the old snapshots of reports and backups.
+  Status Enforce(const JsonIndex& index, Session& turn) {
+    const std::string name = list_.NewName(index);
+    const std::string sql = CreateText(index, name);
+    int waits = 0;
+    Time look_at = SystemClock().Now() + kBuildLookEvery;
+    const Answer answer = session_.TryScript(sql, [&] {
+      if (SystemClock().Now() < look_at) return;
+      turn.RenewTimeout();
+      turn.TryScript("SELECT pg_stat_clear_snapshot()");
+      const char* const select = waits == 0 ? "SELECT 1" : "SELECT pg_cancel_backend(pid)";
+      waits += turn.Try(absl::StrCat(select, kBuildBehindSnapshots), {name}).rows.size();
+      look_at = SystemClock().Now() + kBuildLookEvery;
+    });
+    const Status built = waits != 0 && answer.state == kQueryCanceled
+                             ? Change(absl::StrCat("COMMENT ON INDEX {schema}.\"", name, "\" IS '",
+                                                   kEnforcedIndexComment, "'"))
+                             : EndBuild(index, name, answer);
+    return built.ok() ? list_.Read(session_) : built;
+  }
+
+  // An index is dropped only after its replacement is valid, so a unique field is enforced all the time.
+  Status Complete() {
+    Status status = DropUnwanted();
+    for (const JsonIndex& index : plan_.indexes) {
+      if (!status.ok() || list_.StateOf(index) == IndexState::kGood || HoldsUpSaves(index))
+        continue;
+      const std::string name = list_.NewName(index);
+      status = EndBuild(index, name, session_.TryScript(kGivesWay + CreateText(index, name)));
+      if (status.ok()) status = list_.Read(session_);
+      if (status.ok()) status = DropUnwanted();
+    }
+    return status;
+  }
+
+  // A failed build leaves an invalid index. After a cancellation the turn must end at once.
+  Status EndBuild(const JsonIndex& index, const std::string& name, const Answer& answer) {
+    Status status = ErrorOf(answer, CreateText(index, name));
+    if (!status.ok() && !session_.is_lost() && answer.state != kQueryCanceled)
+      session_.TryScript(DropText(name));
+    return answer.state == kUniqueViolation ? internal::RepeatedValues(index) : status;
+  }
+
+  Status DropUnwanted() {
+    for (const std::string& name : list_.Unwanted()) {
+      if (Status dropped = Change(DropText(name)); !dropped.ok()) return dropped;
+    }
+    return list_.Read(session_);
   }
 
   static std::string DropText(const std::string& name) {
-    return absl::StrCat("DROP INDEX CONCURRENTLY IF EXISTS {schema}.\"", name, "\"");
+    return absl::StrCat(kGivesWay, "DROP INDEX CONCURRENTLY IF EXISTS {schema}.\"", name, "\"");
   }
 
-  std::string CreateText(const JsonIndex& index) const {
-    const auto append = [](std::string* out, const internal::JsonField& field) {
-      absl::StrAppend(out, FieldText(field), " NULLS FIRST");
-    };
-    return absl::StrCat("CREATE ", index.is_unique ? "UNIQUE " : "", "INDEX CONCURRENTLY \"",
-                        NameOf(index), "\" ON {schema}.grain_json (",
-                        absl::StrJoin(index.fields, ", ", append), index.is_unique ? "" : ", key",
+  std::string CreateText(const JsonIndex& index, const std::string& name) const {
+    std::vector<std::string> columns;
+    for (const internal::JsonField& field : index.fields) {
+      columns.push_back(IndexedText(field) + " NULLS FIRST");
+      if (index.is_unique && field.is_unbounded) columns.push_back(LongTextHash(field));
+    }
+    if (!index.is_unique) columns.emplace_back("key");
+    return absl::StrCat("CREATE ", index.is_unique ? "UNIQUE " : "", "INDEX CONCURRENTLY \"", name,
+                        "\" ON {schema}.grain_json (", absl::StrJoin(columns, ", "),
                         ") WHERE cluster = ", TextLiteral(cluster_),
                         " AND kind = ", TextLiteral(plan_.kind));
   }
 
-  Status Change(const std::string& sql) {
-    const Answer answer = session_.TryScript(sql);
-    if (answer.state == "23505") return absl::AlreadyExistsError(answer.error);  // unique_violation
+  Status Change(const std::string& sql) { return ErrorOf(session_.TryScript(sql), sql); }
+
+  Status ErrorOf(const Answer& answer, const std::string& sql) {
     if (answer.state != "42501") return session_.ErrorOf(answer);  // insufficient_privilege
     return absl::FailedPreconditionError(absl::StrCat(
         answer.error, ": start a node once as the owner of the tables, or let that role run: ",
@@ -115,43 +175,38 @@ class IndexBuild {
   Session& session_;
   const std::string& cluster_;
   const IndexPlan& plan_;
-  const std::string prefix_ =
-      absl::StrCat(kIndexPrefix,
-                   absl::StrCat(absl::Hex(StableHash({cluster_, plan_.kind}, 0), absl::kZeroPad16))
-                       .substr(0, 12),
-                   "_");
-  std::vector<std::string> valid_;
-  std::vector<std::string> unwanted_;
+  IndexList list_{cluster_, plan_};
+  // Saves wait for a plan that only has unique fields, so all else is left to the next one.
+  bool only_enforces_ =
+      !plan_.drops_others && std::ranges::all_of(plan_.indexes, &JsonIndex::is_unique);
 };
+
+StatusOr<bool> TakeTurn(Session& turn, bool is_urgent) {
+  const Answer taken = turn.TryScript(absl::StrCat(kNoTransactionTimeout, ";", kTakeTurn));
+  if (Status failed = turn.ErrorOf(taken); !failed.ok()) return failed;
+  if (taken.rows.size() != 0 || !is_urgent) return taken.rows.size() != 0;
+  const StatusOr<Rows> displaced = turn.Run(kDisplace, {kGivesWay});
+  if (!displaced.ok()) return displaced.status();
+  if (displaced->size() == 0) return false;
+  if (Status failed = turn.ErrorOf(turn.TryScript(kAwaitTurn)); !failed.ok()) return failed;
+  return true;
+}
 
 }  // namespace
 
 StatusOr<bool> BuildIndexes(Session& session, const Database& database, const IndexPlan& plan) {
   IndexBuild build(session, database.cluster, plan);
   if (StatusOr<bool> is_done = build.Look(); is_done.value_or(true)) return is_done;
-  bool has_turn = false;
+  StatusOr<bool> has_turn = false;
   const Status built = database.Alone(kTurnTimeout, [&](Session& turn) {
     if (Status begun = turn.Begin(); !begun.ok()) return begun;
-    const Answer answer = turn.TryScript(absl::StrCat(kNoTransactionTimeout, ";", kTakeTurn));
-    has_turn = answer.rows.size() != 0;
-    Status status = turn.ErrorOf(answer);
-    if (status.ok() && has_turn) status = build.Run();
+    has_turn = TakeTurn(turn, build.IsUrgent());
+    const Status status = has_turn.value_or(false) ? build.Run(turn) : has_turn.status();
     turn.RenewTimeout();
     return turn.End(status);
   });
   if (!built.ok()) return built;
   return has_turn;
-}
-
-// The text around the name depends on the language of the server.
-std::string RepeatedFieldIn(std::string_view error) {
-  const size_t name = error.find(kIndexPrefix);
-  if (name == error.npos || error.size() < name + kNameBytesBeforeFields) return "";
-  error.remove_prefix(name + kNameBytesBeforeFields);
-  const auto ends = [](char c) {
-    return !absl::ascii_isalnum(static_cast<unsigned char>(c)) && c != '_' && c != '.';
-  };
-  return {error.begin(), std::ranges::find_if(error, ends)};
 }
 
 }  // namespace quern::postgres

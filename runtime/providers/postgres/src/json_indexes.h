@@ -1,11 +1,9 @@
-// Builds the indexes on the JSON of a kind, as partial indexes of grain_json (docs/internals/descriptions.md).
+// Builds the indexes on the JSON of a kind, as partial indexes of grain_json (docs/internals/postgres.md).
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_JSON_INDEXES_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_JSON_INDEXES_H_
 
-#include <string>
-#include <string_view>
-
+#include "index_list.h"
 #include "quern/runtime/internal/kind_tables.h"
 #include "sender.h"
 
@@ -14,9 +12,6 @@ namespace quern::postgres {
 // Acts as KindTables::BuildIndexes(), and returns false while another process builds one. Blocks the thread.
 StatusOr<bool> BuildIndexes(Session& session, const Database& database,
                             const internal::IndexPlan& plan);
-
-// Returns the field whose unique index an error of the server names, or "".
-std::string RepeatedFieldIn(std::string_view error);
 
 }  // namespace quern::postgres
 

@@ -33,6 +33,11 @@ written AS (
   ON CONFLICT (cluster, kind, key) DO UPDATE SET json = excluded.json WHERE j.json <> excluded.json)
 SELECT key FROM unchanged)";
 
+// An index cannot use convert_to(), which is not immutable.
+std::string BytesOfText(const std::string& text) {
+  return absl::StrCat("decode(replace(", text, ", chr(92), chr(92) || chr(92)), 'escape')");
+}
+
 }  // namespace
 
 // See "String Constants with C-Style Escapes" in chapter 4 of PostgreSQL's manual.
@@ -56,8 +61,23 @@ std::string FieldText(const internal::JsonField& field) {
   const std::string path =
       absl::StrCat("ARRAY[", absl::StrJoin(field.path, ", ", append), "]::text[]");
   if (!field.is_number) return absl::StrCat("((json #>> ", path, ") COLLATE \"C\")");
+  const std::string infinities =
+      absl::StrCat(" WHEN json #>> ", path, " = 'Infinity' THEN ", internal::kJsonInfinity,
+                   " WHEN json #>> ", path, " = '-Infinity' THEN -", internal::kJsonInfinity);
   return absl::StrCat("(CASE WHEN jsonb_typeof(json #> ", path, ") = 'number' THEN (json #>> ",
-                      path, ")::numeric END)");
+                      path, ")::numeric", field.is_real ? infinities : "", " END)");
+}
+
+std::string IndexedText(const internal::JsonField& field) {
+  if (!field.is_unbounded) return FieldText(field);
+  const std::string begin = absl::StrCat("left(", FieldText(field), ", ", kIndexedTextBytes, ")");
+  return absl::StrCat("(substr(", BytesOfText(begin), ", 1, ", kIndexedTextBytes, "))");
+}
+
+std::string LongTextHash(const internal::JsonField& field) {
+  const std::string text = FieldText(field);
+  return absl::StrCat("(CASE WHEN octet_length(", text, ") < ", kIndexedTextBytes,
+                      " THEN ''::bytea ELSE sha256(", BytesOfText(text), ") END)");
 }
 
 StatusOr<std::vector<internal::StoredRevision>> ReadStates(Session& session,
@@ -96,7 +116,7 @@ StatusOr<std::vector<std::string>> ReplaceJson(Session& session, const std::stri
                          .parameters = {cluster, kind, keys.Take(), revisions.Take(), texts.Take()},
                          .gives_rows = true}});
   if (const std::string field = RepeatedFieldIn(std::string(written.status().message()));
-      !field.empty())
+      !field.empty() && session.failed_with() == kUniqueViolation)
     return absl::AlreadyExistsError(internal::RepeatedValues({{{{field}}}}).message());
   if (!written.ok()) return written.status();
   for (int row = 0; row < written->size(); ++row) missed.erase(std::string(written->Bytes(row, 0)));

@@ -19,6 +19,13 @@ std::string TextLiteral(std::string_view text);
 // Returns the value of a field in the column `json`, as internal::ValueOfField() does.
 std::string FieldText(const internal::JsonField& field);
 
+// An entry of a B-tree has at most 2,704 bytes, so an index has only this many bytes of each text.
+inline constexpr size_t kIndexedTextBytes = 200;
+// Returns what an index has of a field. If it is unbounded, that is its beginning as a bytea.
+std::string IndexedText(const internal::JsonField& field);
+// Returns the SHA-256 of an unbounded field that fills its entry, and no bytes for a shorter one.
+std::string LongTextHash(const internal::JsonField& field);
+
 StatusOr<std::vector<internal::StoredRevision>> ReadStates(Session& session,
                                                            const std::string& cluster,
                                                            const GrainId& after, size_t count_max);

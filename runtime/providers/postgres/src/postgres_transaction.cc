@@ -107,7 +107,7 @@ class StateTransaction {
   Status ErrorOf(const Answer& answer) const {
     if (answer.outcome == Answer::Outcome::kCommitted) return absl::OkStatus();
     std::string text = name_ + ": " + answer.error;
-    if (!RepeatedFieldIn(answer.error).empty())
+    if (answer.state == kUniqueViolation && !RepeatedFieldIn(answer.error).empty())
       text +=
           ": the states come from before that field was unique, so remove this index with DROP "
           "INDEX, and try again";

@@ -54,6 +54,7 @@ Duration Session::Left() const {
 Status Session::ErrorOf(const Answer& answer) {
   if (answer.outcome == Answer::Outcome::kCommitted) return absl::OkStatus();
   const std::string text = address_.ToString() + ": " + answer.error;
+  failed_with_ = answer.state;
   // read_only_sql_transaction: the server has become a standby.
   is_lost_ |= answer.outcome == Answer::Outcome::kUnknown || answer.state == "25006";
   // Classes 40, 53, 55 and 57 are conflicts, a lack of resources, locks and timeouts.
@@ -92,8 +93,11 @@ Answer Session::Try(const std::string& sql, const std::vector<std::string>& para
   return answer;
 }
 
-Answer Session::TryScript(const std::string& sql) {
-  Answer answer = connection_.RunScript(InSchema(sql, schema()), [this] { return Left(); });
+Answer Session::TryScript(const std::string& sql, absl::FunctionRef<void()> meanwhile) {
+  Answer answer = connection_.RunScript(InSchema(sql, schema()), [&] {
+    meanwhile();
+    return Left();
+  });
   is_lost_ |= answer.outcome == Answer::Outcome::kUnknown;
   return answer;
 }

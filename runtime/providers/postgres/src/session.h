@@ -20,6 +20,8 @@ inline constexpr char kNoTransactionTimeout[] =
     "SELECT set_config('transaction_timeout', '0', true) WHERE "
     "current_setting('transaction_timeout', true) IS NOT NULL";
 
+inline constexpr char kUniqueViolation[] = "23505";  // an SQLSTATE
+
 // For a single thread, which all methods block. Each {schema} in a statement is replaced. They fail with:
 //   FAILED_PRECONDITION  The server has refused the statement.
 //   UNAVAILABLE          The connection has failed, or the time is over. The outcome is unknown.
@@ -38,7 +40,8 @@ class Session {
   Status RunScript(const std::string& sql);
   // As Run() and RunScript(), for a caller that decides by the code of an error.
   Answer Try(const std::string& sql, const std::vector<std::string>& parameters);
-  Answer TryScript(const std::string& sql);
+  // It calls `meanwhile` several times a second until the server has answered.
+  Answer TryScript(const std::string& sql, absl::FunctionRef<void()> meanwhile = [] {});
   Status ErrorOf(const Answer& answer);
 
   // Begins a transaction that the server ends by itself if this process is silent for the timeout.
@@ -59,6 +62,7 @@ class Session {
 
   const std::string& schema() const { return address_.schema; }
   bool has_pooler() const { return connection_.has_pooler(); }
+  const std::string& failed_with() const { return failed_with_; }  // the last error's SQLSTATE
   bool is_lost() const { return is_lost_; }  // then the connection must be closed
 
  private:
@@ -74,6 +78,7 @@ class Session {
   const std::atomic<bool>* const stops_;
   Time deadline_ = TimeAfter(SystemClock().Now(), timeout_);
   bool is_lost_ = false;
+  std::string failed_with_;
 };
 
 }  // namespace quern::postgres

@@ -84,7 +84,8 @@ class IndexRange {
   }
   std::string Bind(const JsonField& field, const JsonValue& value) {
     if (!value.has_value()) return kAbsentInIndex;
-    return field.is_number ? absl::StrCat("json_extract(", Bind(*value), ", '$')") : Bind(*value);
+    if (!field.is_number) return Bind(*value);
+    return absl::StrCat("max(json_extract(", Bind(*value), ", '$'), ", kLowestInIndex, ")");
   }
 
   bool Fix() {

@@ -15,6 +15,7 @@ namespace {
 constexpr int64_t kFilledRowsMax = 1000;  // by one slice
 constexpr int64_t kReadRowsMax = 4000;    // likewise
 constexpr char kNumberMark = '#';         // before the path of a field in grain_index
+constexpr char kRealMark = '%';           // likewise
 
 std::string TableName(const std::string& kind, const JsonIndex& index) {
   return absl::StrCat(index.is_unique ? "grain_unique_" : "grain_index_",
@@ -27,6 +28,13 @@ std::string PathOf(const JsonField& field) {
 
 // Follows ValueOfField(). json_extract() would turn a bool into a number (https://www.sqlite.org/json1.html#jex).
 std::string ValueIn(const char* row, const JsonField& field) {
+  if (field.is_real) {
+    return absl::Substitute(
+        "CASE WHEN json_type($0.json, $1) IN ('integer', 'real') THEN max(json_extract($0.json, "
+        "$1), $3) ELSE CASE json_extract($0.json, $1) WHEN 'Infinity' THEN 9e999 WHEN '-Infinity' "
+        "THEN $3 ELSE $2 END END",
+        row, PathOf(field), kAbsentInIndex, kLowestInIndex);
+  }
   const char* const pattern = field.is_number
                                   ? "CASE WHEN json_type($0.json, $1) IN ('integer', 'real') THEN "
                                     "json_extract($0.json, $1) ELSE $2 END"
@@ -42,21 +50,29 @@ std::string EntryOf(const char* row, const JsonIndex& index) {
   return absl::StrCat(values, row, ".key");
 }
 
-// Large numbers are rounded in the table. With two paths, json_extract() returns the text of a value.
+// With two paths, json_extract() returns the text of a value.
+std::string ExactValueIn(const char* row, const JsonField& field) {
+  const std::string text = absl::Substitute("json_extract($0.json, $1, $1)", row, PathOf(field));
+  return field.is_real ? absl::StrCat("replace(", text, ", '[-0,-0]', '[0,0]')") : text;
+}
+
+// Large numbers are rounded in the table.
 std::string HasRival(const char* row, const std::string& table, const JsonField& field) {
   return absl::Substitute(
-      "$2 <> $4 AND EXISTS (SELECT 1 FROM $1 i CROSS JOIN grain_json o ON o.kind = $0.kind AND "
-      "o.key = i.key WHERE i.v0 = "
-      "$2 AND i.key <> $0.key AND json_extract(o.json, $3, $3) = json_extract($0.json, $3, $3))",
-      row, table, ValueIn(row, field), PathOf(field), kAbsentInIndex);
+      "$2 <> $3 AND EXISTS (SELECT 1 FROM $1 i CROSS JOIN grain_json o ON o.kind = $0.kind AND "
+      "o.key = i.key WHERE i.v0 = $2 AND i.key <> $0.key AND $4 = $5)",
+      row, table, ValueIn(row, field), kAbsentInIndex, ExactValueIn("o", field),
+      ExactValueIn(row, field));
 }
 
 IndexTable TableIn(const SqliteStatement& row) {
   IndexTable table{row.Text(0), {}, row.IsNull(2) ? std::nullopt : std::optional(row.Text(2))};
   const std::vector<std::string> names = absl::StrSplit(row.Text(1), ' ');
   for (const std::string& name : names) {
-    const bool is_number = name.starts_with(kNumberMark);
-    table.fields.push_back({absl::StrSplit(name.substr(is_number ? 1 : 0), '.'), is_number});
+    const bool is_real = name.starts_with(kRealMark);
+    const bool is_number = is_real || name.starts_with(kNumberMark);
+    table.fields.push_back(
+        {absl::StrSplit(name.substr(is_number ? 1 : 0), '.'), is_number, is_real});
   }
   return table;
 }
@@ -86,7 +102,7 @@ Status JsonIndexes::Create(const std::string& kind, const JsonIndex& index) {
   std::vector<std::string> names;
   for (const JsonField& field : index.fields) {
     absl::StrAppend(&columns, "v", names.size(), ", ");
-    names.push_back(std::string(field.is_number ? 1 : 0, kNumberMark) +
+    names.push_back(std::string(field.is_number ? 1 : 0, field.is_real ? kRealMark : kNumberMark) +
                     absl::StrJoin(field.path, "."));
   }
   std::string check;

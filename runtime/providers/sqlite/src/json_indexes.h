@@ -22,6 +22,9 @@ namespace quern::internal {
 // Stands for an absent value, because the key of a table has no nulls. It is below all numbers and texts.
 inline constexpr char kAbsentInIndex[] = "-9e999";
 
+// The lowest of the other numbers in an index. Lower ones, such as negative infinity, are raised to it.
+inline constexpr char kLowestInIndex[] = "-1e308";
+
 // A table with the columns v0, v1 and so on, and key.
 struct IndexTable {
   std::string name;

@@ -18,19 +18,28 @@
 namespace quern::internal {
 
 // The text of a field's value. It is absent if the field is missing or null, or should be a number and
-// is none. An absent value is the lowest.
+// is none, as NaN. An absent value is the lowest.
 using JsonValue = std::optional<std::string>;
 
+// Stands for infinity. It is the text of a number above each double.
+inline constexpr char kJsonInfinity[] = "2e308";
+
 struct JsonField {
-  bool operator==(const JsonField&) const = default;
+  bool operator==(const JsonField& other) const {
+    return path == other.path && is_number == other.is_number && is_real == other.is_real;
+  }
 
   std::vector<std::string> path = {};  // empty: the value is always absent
   bool is_number = false;              // false: texts are compared by their bytes
+  bool is_real = false;                // a number that may be infinite
+  bool is_unbounded = false;           // a text of any length
 };
 
 // Holds if the field is below, equal to or above the value, as far as that is allowed. If `value` is
 // present, an absent field fails.
 struct JsonTest {
+  bool HoldsFor(std::string_view json) const;
+
   JsonField field = {};
   JsonValue value = {};
   bool below = false;

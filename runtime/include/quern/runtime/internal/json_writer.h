@@ -19,6 +19,9 @@ enum class JsonStyle : uint8_t {
   // For SQL: all integers are numbers, and all times have nine decimals, so that their texts compare as
   // they do. U+0000, which PostgreSQL's jsonb refuses, becomes U+FFFD.
   kStored,
+  // Only for ValueOfField(). As kStored, but a text keeps all its bytes, and a time outside the years 1 to 9999
+  // keeps its place in the order.
+  kExact,
 };
 
 // Appends the JSON of `bytes`, which this program has encoded with the schema of `shape`, a message.
@@ -26,13 +29,16 @@ enum class JsonStyle : uint8_t {
 Status AppendJson(const JsonShape& shape, std::string_view bytes, JsonStyle style,
                   std::string* out);
 
-// Appends the public JSON of a value in memory. Fails as the function above, and throws what a Codec throws.
-Status AppendJsonOfValue(const JsonShape& shape, const void* value, std::string* out);
+// Appends the JSON of a value in memory. Fails as the function above, and throws what a Codec throws.
+Status AppendJsonOfValue(const JsonShape& shape, const void* value, std::string* out,
+                         JsonStyle style = JsonStyle::kPublic);
 
 // Append one JSON value, as the function above does.
 void AppendJsonInteger(uint64_t bits, bool is_signed, JsonStyle style, std::string* out);
 void AppendJsonReal(double number, std::string* out);
 void AppendJsonTime(WallTime time, JsonStyle style, std::string* out);
+void AppendJsonTime(int64_t seconds, int32_t nanos, JsonStyle style, std::string* out);
+void AppendJsonText(std::string_view text, JsonStyle style, std::string* out);
 
 }  // namespace quern::internal
 
