@@ -192,6 +192,76 @@ TEST_P(StateTransferTest, AnImportReplacesAStateOnlyOnRequest) {
   EXPECT_EQ(Text(catalog_), Text(from));
 }
 
+// An input that cannot seek, like a pipe.
+class PipedBytes : public std::streambuf {
+ public:
+  explicit PipedBytes(std::string bytes) : bytes_(std::move(bytes)) {
+    setg(bytes_.data(), bytes_.data(), bytes_.data() + bytes_.size());
+  }
+
+ private:
+  std::string bytes_;
+};
+
+TEST_P(StateTransferTest, ACutInputChangesNothingEvenIfItCannotSeek) {
+  MemoryStateCatalog from;
+  for (int i = 0; i < 40; ++i) Put(from, {"cart", std::to_string(i)}, std::string(500'000, 'n'));
+  Put(catalog_, {"cart", "0"}, "old");
+  std::ostringstream out;
+  ExportStates(from, out).value();
+  const auto import = [&](size_t bytes) {
+    PipedBytes pipe(out.str().substr(0, bytes));
+    std::istream in(&pipe);
+    return Counts(ImportStates(in, catalog_, {.replace = true}));
+  };
+
+  EXPECT_THAT(import(out.view().size() - 1), HasSubstr("DATA_LOSS"));
+  EXPECT_EQ(Text(catalog_), "cart/0=old v3 web:9");
+  EXPECT_EQ(import(out.view().size()), "40 written, 0 kept");
+}
+
+// A source that fails after it has shown all its states.
+class FailingCatalog : public StateCatalog {
+ public:
+  explicit FailingCatalog(StateCatalog& given) : states(given) {}
+
+  StateStore& store() override { return states.store(); }
+  void Find(const GrainId& id, Duration timeout,
+            std::function<void(StatusOr<StoredState>)> done) override {
+    states.Find(id, timeout, std::move(done));
+  }
+  Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override {
+    const Status read = states.ForEach(kind, timeout, visit);
+    return read.ok() ? absl::UnavailableError("the connection is lost") : read;
+  }
+
+  StateCatalog& states;
+};
+
+TEST_P(StateTransferTest, ACopyWhoseSourceFailsChangesNothing) {
+  Stores source;
+  FailingCatalog from(source["Sqlite"]);
+  Put(from, id_, "new");
+  Put(catalog_, id_, "old");
+
+  EXPECT_THAT(Counts(CopyStates(from, catalog_, {.replace = true})), HasSubstr("connection"));
+
+  EXPECT_EQ(Text(catalog_), "cart/a=old v3 web:9");
+}
+
+TEST_P(StateTransferTest, AnUnusedStoreOrAMistypedKindIsNoSource) {
+  MemoryStateCatalog to;
+  std::stringstream file;
+  const bool has_name = std::string(GetParam()) != "Memory";
+  EXPECT_EQ(absl::IsNotFound(CopyStates(catalog_, to).status()), has_name);
+  EXPECT_EQ(Counts(CopyStates(catalog_, to, {.allow_empty = true})), "0 written, 0 kept");
+  Put(catalog_, id_, "1");
+
+  EXPECT_THAT(Counts(CopyStates(catalog_, to, {.kind = "card"})), HasSubstr("allow_empty"));
+  ExportStates(catalog_, file).value();
+  EXPECT_TRUE(absl::IsNotFound(ImportStates(file, to, {.kind = "card"}).status()));
+}
+
 INSTANTIATE_TEST_SUITE_P(All, StateTransferTest, ::testing::ValuesIn(kStores),
                          [](const auto& store) { return std::string(store.param); });
 
@@ -259,7 +329,7 @@ TEST(StateExportTest, EachDamagedOrMissingByteIsNoticed) {
       const Status status = ImportStates(in, to).status();
       EXPECT_TRUE(at < 15 ? absl::IsInvalidArgument(status) : absl::IsDataLoss(status))
           << at << status;
-      EXPECT_THAT(Text(to), ::testing::AnyOf("", Text(from))) << at;
+      EXPECT_EQ(Text(to), "") << at;
     }
   }
 }

@@ -1,5 +1,6 @@
 // The audit of a database whose standby has all pulses, and may lack the commit after them.
 
+#include "quern/runtime/internal/loss_id.h"
 #include "quern/runtime/internal/store_audit.h"
 #include "server.h"
 
@@ -11,7 +12,7 @@ class LastCommitTest : public ::testing::Test {
 
   std::string Loss() {
     const Status audited = audit_.Run({}).status();
-    return audited.ok() ? audit_.loss() : audited.ToString();
+    return audited.ok() ? internal::WithoutLossId(audit_.loss()) : audited.ToString();
   }
   void EndReplication() {
     const std::string end = primary_.Sql("SELECT pg_current_wal_flush_lsn()");

@@ -15,6 +15,7 @@
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/state_transfer.h"
 #include "quern/testing/internal/row_store_cases.h"
+#include "shrinking_input.h"
 #include "state_file.h"
 
 namespace quern::internal {
@@ -109,7 +110,10 @@ TEST_F(RowArchiveTest, AHundredThousandRowsTravelBetweenStores) {
   RowOwner(memory_.store(), id_).Save(RowWrite{{RowSweep()}, {{"map.m", "old", "o"}}});
 
   EXPECT_EQ(Import(bytes, memory_).value().kept, 1U);
-  EXPECT_EQ(Import(bytes, memory_, {.kind = "other", .replace = true}).value().written, 0U);
+  EXPECT_EQ(Import(bytes, memory_, {.kind = "other", .replace = true, .allow_empty = true})
+                .value()
+                .written,
+            0U);
   EXPECT_THAT(Describe(memory_), HasSubstr(": 1 rows"));
   EXPECT_EQ(Import(bytes, memory_, {.kind = "rows", .replace = true}).value().written, 1U);
   EXPECT_EQ(Describe(memory_), "x: 100000 rows, 0 inline, wakes");
@@ -122,10 +126,16 @@ TEST_F(RowArchiveTest, AnInterruptedImportIsMarkedAndItsRepetitionCompletesIt) {
   const std::string bytes = Export(memory_);
 
   EXPECT_TRUE(absl::IsDataLoss(Import(bytes.substr(0, 30 * kLarge), *file_.store).status()));
+  EXPECT_EQ(Describe(*file_.store), ": 0 rows, 0 inline");
+  ShrinkingInput shrinks(bytes, 30 * kLarge);
+  std::istream in(&shrinks);
+  EXPECT_TRUE(absl::IsDataLoss(ImportStates(in, *file_.store).status()));
   EXPECT_TRUE(IsUnfinishedImport(RowOwner(*file_.store, id_).claimed.snapshot));
+  EXPECT_THAT(CopyStates(*file_.store, memory_).status().ToString(), HasSubstr("is incomplete"));
 
   EXPECT_EQ(Import(bytes, *file_.store).value().written, 1U);
   EXPECT_EQ(Describe(*file_.store), "x: 40 rows, 0 inline, wakes");
+  EXPECT_TRUE(Export(*file_.store) == bytes);
 }
 
 TEST_F(RowArchiveTest, AnOlderFileTakesOnlyFoldedStatesAndKeepsItsFormat) {

@@ -6,6 +6,7 @@
 
 #include <absl/synchronization/notification.h>
 
+#include "census.h"
 #include "grain_state_record.h"
 #include "quern/cluster/internal/state_store_note.h"
 #include "quern/cluster/keys.h"
@@ -99,6 +100,21 @@ Status ControlPlaneStateCatalog::ForEach(std::string_view kind, Duration timeout
     if (Status visited = visit(state); !visited.ok()) return visited;
   }
   return absl::OkStatus();
+}
+
+StatusOr<std::string> ControlPlaneStateCatalog::ReadLossInCensus(Duration timeout) {
+  StatusOr<Record> record;
+  absl::Notification answered;
+  plane_.Get(Table::kControl, internal::CensusKey(options_.cluster), timeout,
+             [&](StatusOr<Record> read) {
+               record = std::move(read);
+               answered.Notify();
+             });
+  answered.WaitForNotification();
+  if (absl::IsNotFound(record.status())) return std::string();
+  if (!record.ok()) return record.status();
+  v1::StateCensus census;
+  return census.ParseFromString(record->value) ? census.loss() : "its census is corrupt";
 }
 
 Status ControlPlaneStateCatalog::OnRestored(Duration timeout) {

@@ -9,10 +9,12 @@ set(state_hdrs
     include/quern/runtime/internal/json_query.h
     include/quern/runtime/internal/kind_description.h
     include/quern/runtime/internal/kind_tables.h
+    include/quern/runtime/internal/loss_id.h
     include/quern/runtime/internal/row_archive.h
     include/quern/runtime/internal/store_audit.h
     include/quern/runtime/internal/store_front.h
     include/quern/runtime/internal/store_probe.h
+    include/quern/runtime/internal/table_guards.h
     include/quern/runtime/sql.h)
 set(state_srcs
     src/description/description_place.cc
@@ -20,6 +22,7 @@ set(state_srcs
     src/description/kind_description.cc
     src/state/export_format.cc
     src/state/history_values.cc
+    src/state/import_note.cc
     src/state/imported_work.cc
     src/state/json_query.cc
     src/state/kind_tables.cc
@@ -31,5 +34,7 @@ set(state_srcs
     src/state/memory_state_store.cc
     src/state/recent_writes.cc
     src/state/row_archive.cc
+    src/state/spool.cc
     src/state/state_transfer.cc
-    src/state/store_audit.cc)
+    src/state/store_audit.cc
+    src/state/transfer_checks.cc)

@@ -103,6 +103,8 @@ class RowJoiner {
 
 }  // namespace
 
+StateSnapshot UnfinishedImport() { return UnfinishedImport(StoredState(), 0); }
+
 Status FoldSmallRows(StoredState& state, const RowSource& rows) {
   if (!HasRows(state.snapshot)) return absl::OkStatus();
   std::vector<StoredRow> all;

@@ -1,6 +1,8 @@
 #include "quern/runtime/state_transfer.h"
 
 #include <algorithm>
+#include <atomic>
+#include <istream>
 #include <map>
 #include <memory>
 #include <set>
@@ -22,6 +24,9 @@
 #include "quern/runtime/internal/store_audit.h"
 #include "quern/runtime/memory_state_catalog.h"
 #include "state/export_format.h"
+#include "state/import_note.h"
+#include "state/spool.h"
+#include "state/transfer_checks.h"
 
 namespace quern {
 namespace {
@@ -46,17 +51,15 @@ Status ForEachGrain(StateCatalog& catalog, const StateTransferOptions& options,
   });
 }
 
-// The same with JSON, events and offsets. A catalog in front of another one decides alone what it shows.
+// As StateCatalog::ForEach(), with JSON, events and offsets. A catalog in front of another one decides alone what
+// it shows.
 Status ForEachRecord(StateCatalog& catalog, const StateTransferOptions& options,
                      const StateCatalog::Visitor& visit) {
   internal::HistoryArchive* const archive = internal::HistoryArchive::Of(catalog.store());
   const auto* const inner = dynamic_cast<StateCatalog*>(&catalog.store());
-  if (archive == nullptr || (inner != nullptr && inner != &catalog)) {
-    return ForEachGrain(catalog, options, visit);
-  }
-  return archive->ExportAll(options.kind, options.timeout, [&](const StoredState& record) {
-    return record.id.kind == internal::kStoreKind ? absl::OkStatus() : visit(record);
-  });
+  if (archive == nullptr || (inner != nullptr && inner != &catalog))
+    return catalog.ForEach(options.kind, options.timeout, visit);
+  return archive->ExportAll(options.kind, options.timeout, visit);
 }
 
 // A state keeps its version in a list when its parts grow.
@@ -71,7 +74,10 @@ uint32_t ListedVersion(const StateSnapshot& snapshot) {
 // That epoch never exceeds the one of the grain's next activation.
 class StateWriter {
  public:
-  StateWriter(StateCatalog& to, const StateTransferOptions& options) : to_(to), options_(options) {}
+  // `following` has grains whose kinds have events, and whose states will be added.
+  StateWriter(StateCatalog& to, const StateTransferOptions& options,
+              std::set<GrainId> following = {})
+      : to_(to), options_(options), following_(std::move(following)) {}
 
   // Begins to write a state, or to delete it if it does not exist. Waits while kWritesMax are under
   // way. Returns the first error so far.
@@ -82,7 +88,7 @@ class StateWriter {
       if (Status noted = DistrustJson(state.id.kind); !noted.ok()) return noted;
     }
     if (!state.snapshot.json.empty()) {
-      if (Status keeps = CheckKeepsHistory(state.id.kind); !keeps.ok()) return keeps;
+      if (Status keeps = internal::CheckKeepsHistory(to_, state.id.kind); !keeps.ok()) return keeps;
     }
     return state.snapshot.rows.has_value() ? AddWithRows(state) : AddState(state);
   }
@@ -118,21 +124,9 @@ class StateWriter {
     return counts_;
   }
 
-  // As Finish(), for an import. One of all kinds that has states restores the target.
-  StatusOr<ImportedStates> FinishImport(const Status& source) {
-    StatusOr<ImportedStates> imported = Finish(source);
-    auto* const target = dynamic_cast<internal::RestoreTarget*>(&to_);
-    const bool is_in_memory = dynamic_cast<MemoryStateCatalog*>(&to_) != nullptr;
-    if (!imported.ok() || is_in_memory || !options_.kind.empty()) return imported;
-    if (imported->written + imported->kept == 0) return imported;
-    if (target == nullptr) {
-      // A store of a program's own may refuse the note, and then has no audit either.
-      internal::MarkAsRestored(to_.store(), options_.timeout).IgnoreError();
-      return imported;
-    }
-    const Status restored = target->OnRestored(options_.timeout);
-    return restored.ok() ? imported : restored;
-  }
+  // Both are valid after Finish().
+  bool has_changed() const { return has_changed_; }
+  bool has_kept_other_state() const { return has_kept_other_state_; }
 
  private:
   struct Write : StoredState {
@@ -140,14 +134,6 @@ class StateWriter {
     int tries = 0;
   };
   using Next = std::shared_ptr<Write>;
-
-  Status CheckKeepsHistory(const std::string& kind) const {
-    const internal::HistoryArchive* const archive = internal::HistoryArchive::Of(to_.store());
-    if (archive != nullptr) return archive->KeepsHistory();
-    return absl::FailedPreconditionError("import states: the kind " + kind +
-                                         " has events or JSON, which the target cannot keep: "
-                                         "import into SQLite or PostgreSQL");
-  }
 
   // The imported JSON may be missing, or that of any program. A refresh that runs meanwhile may pass it.
   Status DistrustJson(const std::string& kind) const {
@@ -198,7 +184,9 @@ class StateWriter {
 
   // Ends a write that leaves the target's record as it is.
   void KeepOrMerge(const Write& write, const StateSnapshot& stored) {
-    const bool merges = MayMerge(write) && stored.data != write.snapshot.data;
+    const bool differs = stored.data != write.snapshot.data;
+    const bool merges = MayMerge(write) && differs;
+    if (differs && !merges) has_kept_other_state_ = true;
     if (merges) {
       absl::MutexLock lock(&mutex_);
       merged_.push_back(
@@ -222,7 +210,7 @@ class StateWriter {
   Status AddPart(const StoredState& record) {
     StatusOr<internal::HistoryPart> part = internal::PartOfRecord(record);
     if (!part.ok()) return part.status();
-    if (Status keeps = CheckKeepsHistory(part->kind); !keeps.ok()) return keeps;
+    if (Status keeps = internal::CheckKeepsHistory(to_, part->kind); !keeps.ok()) return keeps;
     const bool is_feed = record.id.kind == internal::kFeedPart;
     if (is_feed && !part->kind.empty()) {
       if (Status emptied = EmptyKind(part->kind); !emptied.ok()) return emptied;
@@ -233,21 +221,19 @@ class StateWriter {
     return is_feed || is_full ? FlushParts() : absl::OkStatus();
   }
 
-  // Two feeds of one kind cannot be merged, because offsets are positions in them.
+  // A grain that the input has is refused until its state is written, so it never answers as a new one.
   Status EmptyKind(const std::string& kind) {
-    std::vector<GrainId> ids;
-    Status status = to_.ForEach(kind, options_.timeout, [&](const StoredState& state) {
-      ids.push_back(state.id);
-      if (options_.replace) return absl::OkStatus();
-      return absl::FailedPreconditionError(
-          "import states: the kind " + kind +
-          " has events, and the target has states of it, such as " + state.id.ToString() +
-          ": set `replace` to replace the whole kind");
-    });
-    for (size_t i = 0; status.ok() && i < ids.size(); ++i) status = AddState({.id = ids[i]});
+    const StatusOr<std::vector<GrainId>> ids = internal::GrainsToReplace(to_, kind, options_);
+    Status status = ids.status();
+    for (size_t i = 0; status.ok() && i < ids->size(); ++i) {
+      const GrainId& id = (*ids)[i];
+      const bool follows = following_.contains(id);
+      status =
+          AddState({id, {}, follows, follows ? internal::UnfinishedImport() : StateSnapshot()});
+    }
     absl::MutexLock lock(&mutex_);
     AwaitFewerThan(1);
-    if (status.ok() && status_.ok()) counts_.written -= std::min(counts_.written, ids.size());
+    if (status.ok() && status_.ok()) counts_.written -= std::min(counts_.written, ids->size());
     return status;
   }
 
@@ -275,6 +261,7 @@ class StateWriter {
       if (!status_.ok()) return status_;
     }
     part_bytes_ = 0;
+    has_changed_ = true;
     return internal::HistoryArchive::Of(to_.store())
         ->ImportParts(std::exchange(parts_, {}), options_.timeout);
   }
@@ -313,6 +300,7 @@ class StateWriter {
     if (Status ready = Prepare(*next, *claimed); !ready.ok()) return End(*next, ready, false);
     const auto done = [this, next,
                        before = claimed->claim.revision](const StatusOr<StateClaim>& saved) {
+      if (!absl::IsInvalidArgument(saved.status())) has_changed_ = true;
       // A catalog that ignores a state returns the same claim.
       if (next->snapshot.rows.has_value() && saved.ok() && saved->revision != before) {
         absl::MutexLock lock(&mutex_);
@@ -352,6 +340,9 @@ class StateWriter {
 
   StateCatalog& to_;
   const StateTransferOptions& options_;
+  const std::set<GrainId> following_;
+  std::atomic<bool> has_changed_ = false;
+  std::atomic<bool> has_kept_other_state_ = false;
   std::vector<internal::HistoryPart> parts_;  // these four are only for the thread that calls Add()
   size_t part_bytes_ = 0;
   std::set<std::string> kinds_;
@@ -364,6 +355,75 @@ class StateWriter {
   ImportedStates counts_ ABSL_GUARDED_BY(mutex_);
   Status status_ ABSL_GUARDED_BY(mutex_);
 };
+
+// `after_each` is called after each record.
+StatusOr<size_t> Export(StateCatalog& from, std::ostream& out, const StateTransferOptions& options,
+                        const std::function<Status()>& after_each) {
+  if (Status whole = internal::CheckSourceIsWhole(from, options.timeout); !whole.ok()) return whole;
+  internal::ExportWriter writer(out);
+  bool is_empty = true;
+  Status status = ForEachRecord(from, options, [&](const StoredState& record) {
+    is_empty = false;
+    const Status added = record.id.kind == internal::kStoreKind ? Status() : writer.Add(record);
+    return added.ok() ? after_each() : added;
+  });
+  if (status.ok() && is_empty && out) status = internal::CheckEmptySource(from, options);
+  if (!status.ok()) return status;
+  return writer.Finish();
+}
+
+// Visits the records that an import takes.
+Status ReadWanted(std::istream& in, const StateTransferOptions& options,
+                  const StateCatalog::Visitor& visit) {
+  bool has_any = options.kind.empty() || options.allow_empty;
+  Status read = internal::ReadExport(in, [&](const StoredState& state) {
+    const bool is_of_grains =
+        internal::IsHistoryPart(state) || state.id.kind == internal::kRowsPart;
+    if (!is_of_grains && state.id.kind.starts_with(internal::kPartPrefix)) return absl::OkStatus();
+    const bool wanted =
+        options.kind.empty() || (is_of_grains ? state.id.key : state.id.kind) == options.kind;
+    has_any |= wanted;
+    return wanted ? visit(state) : absl::OkStatus();
+  });
+  if (!read.ok() || has_any) return read;
+  return absl::NotFoundError("import states: the export has no state of the kind " + options.kind +
+                             ": correct that name, or set `allow_empty`");
+}
+
+// Ends a loss of the target, and lets it take the place of the store that nodes expect.
+Status NoteAsRestored(StateCatalog& to, Duration timeout) {
+  if (dynamic_cast<MemoryStateCatalog*>(&to) != nullptr) return absl::OkStatus();
+  if (auto* const target = dynamic_cast<internal::RestoreTarget*>(&to))
+    return target->OnRestored(timeout);
+  // A store of a program's own may refuse the note, and then has no audit either.
+  const Status noted = internal::MarkAsRestored(to.store(), timeout);
+  return internal::KeepsNotes(to) ? noted : absl::OkStatus();
+}
+
+// Reads `in` twice: nothing is written until all of it has passed the checks.
+StatusOr<ImportedStates> Import(std::istream& in, StateCatalog& to,
+                                const StateTransferOptions& options) {
+  const auto input = [&in, &options, begin = in.tellg()](const StateCatalog::Visitor& visit) {
+    in.seekg(begin);
+    return ReadWanted(in, options, visit);
+  };
+  StatusOr<std::set<GrainId>> following = internal::CheckImport(input, to, options);
+  if (!following.ok()) return following.status();
+  if (!internal::KeepsNotes(to)) following->clear();  // it may ignore states of the input
+  internal::ImportNote note(to, options);
+  StateWriter writer(to, options, *std::move(following));
+  Status status = note.Begin();
+  if (status.ok()) status = input(writer.Importer());
+  StatusOr<ImportedStates> imported = writer.Finish(status);
+  status = imported.status();
+  // A state that the target has kept in place of that of the input may be an outdated one.
+  if (status.ok() && options.kind.empty() && imported->written + imported->kept > 0 &&
+      !writer.has_kept_other_state()) {
+    status = NoteAsRestored(to, options.timeout);
+  }
+  status.Update(note.End(imported.ok(), writer.has_changed()));
+  return status.ok() ? imported : status;
+}
 
 }  // namespace
 
@@ -388,31 +448,30 @@ Status DeleteState(StateCatalog& catalog, const GrainId& id, const StateTransfer
 
 StatusOr<size_t> ExportStates(StateCatalog& from, std::ostream& out,
                               const StateTransferOptions& options) {
-  internal::ExportWriter writer(out);
-  Status read =
-      ForEachRecord(from, options, [&](const StoredState& state) { return writer.Add(state); });
-  if (!read.ok()) return read;
-  return writer.Finish();
+  return Export(from, out, options, [] { return absl::OkStatus(); });
 }
 
 StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
                                       const StateTransferOptions& options) {
-  StateWriter writer(to, options);
-  const StateCatalog::Visitor add = writer.Importer();
-  return writer.FinishImport(internal::ReadExport(in, [&](const StoredState& state) {
-    const bool is_of_grains =
-        internal::IsHistoryPart(state) || state.id.kind == internal::kRowsPart;
-    if (!is_of_grains && state.id.kind.starts_with(internal::kPartPrefix)) return absl::OkStatus();
-    const bool wanted =
-        options.kind.empty() || (is_of_grains ? state.id.key : state.id.kind) == options.kind;
-    return wanted ? add(state) : absl::OkStatus();
-  }));
+  if (!in) return internal::ReadExport(in, nullptr);
+  if (const auto begin = in.tellg(); begin != -1 && in.seekg(begin)) return Import(in, to, options);
+  in.clear();
+  internal::Spool spool;
+  Status copied = spool.Append(in);
+  if (copied.ok()) copied = spool.Rewind();
+  return copied.ok() ? Import(spool.stream(), to, options) : copied;
 }
 
 StatusOr<ImportedStates> CopyStates(StateCatalog& from, StateCatalog& to,
                                     const StateTransferOptions& options) {
-  StateWriter writer(to, options);
-  return writer.FinishImport(ForEachRecord(from, options, writer.Importer()));
+  internal::Spool spool;
+  const Status exported =
+      Export(from, spool.stream(), options, [&spool] { return spool.Settle(); }).status();
+  Status copied = spool.Rewind();
+  copied.Update(exported);
+  StateTransferOptions checked = options;
+  checked.allow_empty = true;
+  return copied.ok() ? Import(spool.stream(), to, checked) : copied;
 }
 
 Status internal::WriteRecords(const std::function<Status(const StateCatalog::Visitor&)>& source,

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "quern/runtime/internal/loss_id.h"
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/random.h"
 #include "state/audit_calls.h"
@@ -85,6 +86,7 @@ class StoreAudit::Impl {
   struct Findings {
     std::vector<Evidence> evidence = {};
     bool accepts_loss = false;
+    std::vector<std::string> accepted_ids = {};
     bool is_restored = false;
   };
   struct Decision {
@@ -117,7 +119,7 @@ class StoreAudit::Impl {
 // The marks of witnesses come first, so that the own pulse follows them and stands for them from then on.
 StatusOr<std::string> StoreAudit::Impl::Run(const Request& request) {
   calls_.timeout = request.timeout;
-  Findings findings{.accepts_loss = request.accepts_loss};
+  Findings findings{.accepts_loss = request.accepts_loss, .accepted_ids = request.accepted_ids};
   for (const StoreMark& mark : request.witnessed) {
     const StatusOr<bool> has_pulse = HasPulse(mark);
     if (!has_pulse.ok()) return has_pulse.status();
@@ -252,12 +254,16 @@ StoreAudit::Impl::Decision StoreAudit::Impl::Decide(const Identity& stored,
   Identity& next = decision.identity;
   if (next.id == 0) next = {.id = SystemRandom().Next() | 1, .round = store_audit::RoundAbove(0)};
   for (const Evidence& evidence : findings.evidence) {
-    std::string loss = store_audit::LossIn(stored, evidence);
+    const std::string loss = store_audit::LossIn(stored, evidence);
     if (loss.empty()) continue;
+    // A copy may have the note of a loss that was accepted since. Its return is another loss.
+    const bool is_later = evidence.mark.round > std::max(next.round, next.highest_round);
     next.highest_round = std::max(next.highest_round, evidence.mark.round);
-    if (next.loss.empty()) next.loss = std::move(loss);
+    if (next.loss.empty() || is_later) next.loss = WithoutLossId(loss);
   }
-  if (findings.is_restored || (findings.accepts_loss && !next.loss.empty())) {
+  if (LacksLossId(next.loss)) next.loss = WithLossId(next.loss, SystemRandom().Next());
+  const bool is_accepted = findings.accepts_loss || IsLossAmong(next.loss, findings.accepted_ids);
+  if (findings.is_restored || (is_accepted && !next.loss.empty())) {
     decision.accepted = findings.is_restored ? stored.loss : next.loss;
     next.loss.clear();
     next.round = store_audit::RoundAbove(std::max(next.round, next.highest_round));
@@ -290,6 +296,17 @@ Status MarkAsRestored(StateStore& store, Duration timeout) {
   const AuditCalls calls{.store = store, .timeout = timeout};
   const StatusOr<ClaimedState> note = calls.Claim(store_audit::RestoredId(), Epoch());
   return note.ok() ? calls.Save(note->claim, {}).status() : note.status();
+}
+
+StatusOr<std::string> ReadNotedLoss(StateCatalog& catalog, Duration timeout) {
+  const AuditCalls calls{.store = catalog.store(), .catalog = &catalog, .timeout = timeout};
+  const StatusOr<StoredState> identity = calls.Find(store_audit::IdentityId());
+  if (!identity.ok()) return identity.status();
+  std::string loss = AuditCalls::Decode<store_audit::Identity>(identity->snapshot).loss;
+  if (loss.empty()) return loss;
+  const StatusOr<bool> is_restored = StoreAudit(catalog.store(), &catalog).IsNewlyRestored(timeout);
+  if (!is_restored.ok()) return is_restored.status();
+  return *is_restored ? std::string() : loss;
 }
 
 // ---- StoreAudit

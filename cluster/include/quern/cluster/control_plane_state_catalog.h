@@ -38,8 +38,10 @@ class ControlPlaneStateCatalog : public StateCatalog, public quern::internal::Re
             std::function<void(StatusOr<StoredState>)> done) override;
   Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override;
 
-  // Accepts a loss of the store, so that grains without stored state start again. An import calls it.
+  // Accepts a loss of the store, so that its grains start again. An import calls it.
   Status OnRestored(Duration timeout) override;
+  bool is_control_plane() const override { return true; }
+  StatusOr<std::string> ReadLossInCensus(Duration timeout) override;
 
  private:
   ControlPlane& plane_;

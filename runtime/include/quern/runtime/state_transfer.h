@@ -37,6 +37,7 @@ struct StateTransferOptions {
   std::string kind = {};                        // empty: all kinds
   bool replace = false;                         // imports also replace states that exist
   Duration timeout = std::chrono::seconds(60);  // of each read or write
+  bool allow_empty = false;  // a source without states, or without any of `kind`, is no error
 };
 
 struct StateSummary {
@@ -71,20 +72,24 @@ StatusOr<size_t> AddLayouts(System& system, StateCatalog& catalog,
 StatusOr<size_t> AddLayouts(System& system, const std::vector<GrainId>& grains, Duration timeout);
 
 // Writes the states to `out`, flushes it, and returns their number.
-//   UNAVAILABLE  `out` has failed.
+//   NOT_FOUND            The store or the kind has no state and looks unused, as with a mistyped name.
+//   DATA_LOSS            The store has a loss that is not accepted.
+//   FAILED_PRECONDITION  An import into the store has not finished.
+//   UNAVAILABLE          `out` has failed.
 StatusOr<size_t> ExportStates(StateCatalog& from, std::ostream& out,
                               const StateTransferOptions& options = {});
 
-// Saves the states of an export. It stops at the first error, and the states before that stay; it
-// may be run again.
+// Saves the states of an export, after it has read and checked all of it. If a write fails, run it again: until
+// then, nodes do not start on the target. A large input that cannot seek is copied to a file in TMPDIR.
+//   NOT_FOUND            `in` has no state of `kind`.
 //   INVALID_ARGUMENT     `in` is not an export, or a state is too large for the target.
-//   DATA_LOSS            `in` is damaged or incomplete. No damaged state is saved.
+//   DATA_LOSS            `in` is damaged or incomplete. Nothing is written.
 //   FAILED_PRECONDITION  The target keeps no events, JSON or rows; or it has states of a kind with events,
 //                        and `replace` is not set.
 StatusOr<ImportedStates> ImportStates(std::istream& in, StateCatalog& to,
                                       const StateTransferOptions& options = {});
 
-// Exports and imports in one step.
+// Exports to such a file, and imports that. So nothing is written if the source fails.
 StatusOr<ImportedStates> CopyStates(StateCatalog& from, StateCatalog& to,
                                     const StateTransferOptions& options = {});
 

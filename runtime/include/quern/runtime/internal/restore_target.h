@@ -6,6 +6,8 @@
 #ifndef QUERN_RUNTIME_INTERNAL_RESTORE_TARGET_H_
 #define QUERN_RUNTIME_INTERNAL_RESTORE_TARGET_H_
 
+#include <string>
+
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
 
@@ -17,6 +19,11 @@ class RestoreTarget {
 
   // An error becomes that of the import. Blocks the thread.
   virtual Status OnRestored(Duration timeout) = 0;
+
+  // Returns true for the catalog of a control plane, whose store keeps records of the kind quern.store as they are.
+  virtual bool is_control_plane() const { return false; }
+  // Returns how a loss has shown that the census of that plane notes, or "". Blocks the thread.
+  virtual StatusOr<std::string> ReadLossInCensus(Duration /*timeout*/) { return std::string(); }
 };
 
 }  // namespace quern::internal

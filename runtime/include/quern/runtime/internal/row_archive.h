@@ -49,6 +49,8 @@ Status ExportWithRows(StoredState state, const RowSource& rows, const StateCatal
 // but the last one have a record that no grain loads.
 StateCatalog::Visitor JoinRows(StateCatalog::Visitor save);
 
+// Returns such a record, for a grain whose state is about to be imported.
+StateSnapshot UnfinishedImport();
 // Returns true for that record.
 bool IsUnfinishedImport(const StateSnapshot& snapshot);
 // Returns true if the save follows such a record.

@@ -38,12 +38,16 @@ struct StoreMark {
 // Notes that an import has filled the store, so that the next audit accepts it as it is. Thread-safe.
 Status MarkAsRestored(StateStore& store, Duration timeout);
 
+// Returns how a loss has shown that an audit has noted, and that nothing has ended; or "". It only reads. Thread-safe.
+StatusOr<std::string> ReadNotedLoss(StateCatalog& catalog, Duration timeout);
+
 class StoreAudit {
  public:
   struct Request {
-    std::vector<StoreMark> witnessed = {};  // pulses that the store has acknowledged before
-    bool accepts_loss = false;
-    bool reads_identity = true;  // false: a report of another process may be missed
+    std::vector<StoreMark> witnessed = {};       // pulses that the store has acknowledged before
+    bool accepts_loss = false;                   // whichever it is
+    std::vector<std::string> accepted_ids = {};  // of losses (loss_id.h)
+    bool reads_identity = true;                  // false: a report of another process may be missed
     Duration timeout = std::chrono::seconds(20);  // of each call
   };
 

@@ -1,4 +1,4 @@
-// A node puts a front before each separate state store, which refuses grains without a state after a loss
+// A node puts a front before each separate state store, which refuses all grains after a loss
 // (docs/internals/store-audit.md). This header has what lower modules know of that.
 //
 // Users never include this header. Thread-safe.
