@@ -254,7 +254,7 @@ TEST(PeerLeaseTest, AClusterThatRestartsElsewhereWaitsForOutageMaxAcrossItsOwnRe
     for (const std::string& name : kThree) world.Boot(name);
     world.RunFor(31s);
   }
-  EXPECT_THAT(world.node("a").last_join().ToString(), HasSubstr("QUERN_SILENT_MEMBERS_ARE_GONE"));
+  EXPECT_THAT(world.node("a").last_join().ToString(), HasSubstr("QUERN_GONE_MEMBERS="));
   for (const std::string& name : kThree) world.Boot(name);
 
   const Duration rest = world.TimeUntilQuiet();

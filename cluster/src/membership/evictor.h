@@ -59,6 +59,7 @@ class Evictor {
   }
 
   std::vector<MembershipHealth::WaitingEviction> Waiting() const { return rule_.Waiting(); }
+  std::string AdviceOnWaiting() const { return rule_.Advice(); }
 
   // Returns `view` without the peer leases of the members whose exit is proved.
   ViewPtr WithoutPeerLeasesOfExited(const ViewPtr& view) const;

@@ -177,7 +177,7 @@ std::string Joiner::WhyLate() const {
   }
   if (!blocker_->has_peer_lease) return blocked;
   return blocked + ", and may serve on the word of other silent members; " +
-         std::string(kSilentMembersAdvice);
+         evictor_.AdviceOnWaiting();
 }
 
 void Joiner::End(const Status& status) {

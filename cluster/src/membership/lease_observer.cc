@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "view/view_record.h"
+#include "view/voters.h"
 
 namespace quern::cluster::internal {
 namespace {
@@ -83,7 +84,7 @@ void LeaseObserver::Visit(Duration pause_max, bool only_unread) {
   const auto visit = [&](const remoting::ProcessId& process, SeenLease& seen) {
     seen.rank = rank;
     if (seen.can_observe && !seen.doubted_at && !IsLate(seen)) ++rank;
-    if (seen.reading || (only_unread && seen.read_at) || !IsDue(seen)) return;
+    if (seen.reading || (only_unread && seen.read_at) || !IsDue(process, seen)) return;
     seen.reading = true;
     const auto pause = static_cast<uint64_t>(pause_max.count());
     context_.After(Duration(pause == 0 ? 0 : context_.random.Below(pause)),
@@ -94,11 +95,17 @@ void LeaseObserver::Visit(Duration pause_max, bool only_unread) {
   for (auto it = seen_.begin(); it != after_us; ++it) visit(it->first, it->second);
 }
 
-bool LeaseObserver::IsDue(const SeenLease& seen) const {
+bool LeaseObserver::IsDeclaredGone(const remoting::ProcessId& process) const {
+  const std::vector<std::string>& ids = context_.options.gone_members;
+  return context_.options.silent_members_are_gone ||
+         (!ids.empty() && std::ranges::count(ids, GoneIdOf(process)) > 0);
+}
+
+bool LeaseObserver::IsDue(const remoting::ProcessId& process, const SeenLease& seen) const {
   const Duration step = context_.options.lease.renew_every;
   // Read the lease shortly before it can have run out, so that our next renewal can confirm the
   // silence.
-  const bool declared = context_.options.silent_members_are_gone && seen.moves == 0;
+  const bool declared = seen.moves == 0 && IsDeclaredGone(process);
   if (seen.rank < kLeaseObservers || declared) {
     return !seen.read_at || Silence(seen) + 3 * step / 2 >= seen.length;
   }

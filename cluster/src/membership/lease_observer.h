@@ -64,6 +64,9 @@ class LeaseObserver {
   // Reads one lease now. The status is OK if the result is known, even if there is no record.
   void Read(const remoting::ProcessId& process, std::function<void(const Status&)> done);
 
+  // Returns true if the operator has declared that the process has exited, should it be silent.
+  bool IsDeclaredGone(const remoting::ProcessId& process) const;
+
   // Returns true if the lease was taken by an evictor or closed by its holder.
   bool HasEnded(const Member& member) const;
 
@@ -86,7 +89,7 @@ class LeaseObserver {
 
   // Reads the leases that are due, each after a random pause of at most `pause_max`.
   void Visit(Duration pause_max, bool only_unread);
-  bool IsDue(const SeenLease& seen) const;
+  bool IsDue(const remoting::ProcessId& process, const SeenLease& seen) const;
   static bool IsLate(const SeenLease& seen);
   Duration Silence(const SeenLease& seen) const;
   void Took(const remoting::ProcessId& process, SeenLease& seen, const StatusOr<Record>& read);

@@ -31,14 +31,29 @@ bool RemovalRule::Allows(const Member& victim) const {
   return promises_.Suffice(victim, seen == nullptr ? 0 : seen->view_version) || HasExited(victim);
 }
 
+bool RemovalRule::WasNeverSeenAlive(const Member& member) const {
+  const SeenLease* const seen = leases_.Find(member.process_id);
+  return member.incarnation <= first_version_ && seen != nullptr && seen->moves == 0;
+}
+
+std::string RemovalRule::Advice() const {
+  std::string names;
+  std::string ids;
+  for (const Member& member : context_.view->members) {
+    if (member.state == MemberState::kJoining || !WasNeverSeenAlive(member)) continue;
+    names += (names.empty() ? "" : ", ") + member.node_id;
+    ids += (ids.empty() ? "" : ",") + GoneIdOf(member.process_id);
+  }
+  if (ids.empty())
+    return "if they have all exited, start a node: it logs the ids for QUERN_GONE_MEMBERS";
+  return SilentMembersAdvice("the silent members " + names, ids);
+}
+
 bool RemovalRule::HasExited(const Member& victim) const {
   if (context_.port->ProcessIsGone(victim) || witness_.ProofFor(victim)) return true;
-  const SeenLease* const seen = leases_.Find(victim.process_id);
-  const bool never_seen_alive =
-      victim.incarnation <= first_version_ && seen != nullptr && seen->moves == 0;
   const bool trusts_names = Injected(ProtocolFault::kEqualHostIsExit) &&
                             victim.host_name == context_.options.self.host_name;
-  return never_seen_alive && (context_.options.silent_members_are_gone || trusts_names);
+  return WasNeverSeenAlive(victim) && (leases_.IsDeclaredGone(victim.process_id) || trusts_names);
 }
 
 std::vector<MembershipHealth::WaitingEviction> RemovalRule::Waiting() const {
@@ -71,11 +86,12 @@ void RemovalRule::Pursue(const Member& victim) {
 void RemovalRule::Note(const Member& victim, Wait& wait) {
   const Duration taken_for = context_.clock.Now() - wait.taken_before;
   if (!std::exchange(wait.warned, true)) {
+    std::string advice;
     // Only a member can carry out the command.
-    const std::string advice =
-        context_.phase == Phase::kMember
-            ? "if its process has ended: quern down " + victim.node_id + " --exited"
-            : std::string(kSilentMembersAdvice);
+    if (context_.phase == Phase::kMember)
+      advice = "if its process has ended: quern down " + victim.node_id + " --exited";
+    if (advice.empty() || WasNeverSeenAlive(victim))
+      advice += (advice.empty() ? "" : "; ") + Advice();
     context_.logger.Log(
         LogLevel::kWarn,
         "an eviction waits: so many members are silent that they may serve on each other's word",

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
 #include <vector>
 
 #include "membership/context.h"
@@ -41,6 +42,9 @@ class RemovalRule {
   // Returns the removals that have been pursued for a quarter of a lease or longer.
   std::vector<MembershipHealth::WaitingEviction> Waiting() const;
 
+  // Returns the way out of such a wait. It names the members that this process has never seen alive.
+  std::string Advice() const;
+
   // Starts over in a new incarnation.
   void Reset();
 
@@ -52,6 +56,7 @@ class RemovalRule {
     bool warned = false;
   };
 
+  bool WasNeverSeenAlive(const Member& member) const;
   bool HasExited(const Member& victim) const;
   void Note(const Member& victim, Wait& wait);
 

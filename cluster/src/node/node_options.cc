@@ -109,6 +109,7 @@ MembershipOptions MembershipOptionsFrom(const NodeOptions& options) {
   membership.proof_of_exit = options.proof_of_exit;
   membership.trust_connection_resets = options.trust_connection_resets;
   membership.silent_members_are_gone = options.silent_members_are_gone;
+  membership.gone_members = options.gone_members;
   membership.beyond_loopback = options.security.beyond_loopback();
   return membership;
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "quern/cluster/keys.h"
+#include "quern/runtime/internal/loss_id.h"
 #include "recovery/closed_record.h"
 #include "recovery/lease_sweep.h"
 #include "recovery/recovery_calls.h"
@@ -126,13 +127,16 @@ class StoreRecovery::Impl {
   bool PeerLeasesHaveEnded() {
     const Duration left =
         internal::PeerLeaseLengthIn(wanted_) - (options_.clock->Now() - *swept_at_);
-    if (left <= Duration::zero() || options_.silent_members_are_gone) return true;
+    const std::string id = quern::internal::LossIdOf(wanted_.recovery().next_id());
+    const bool are_gone =
+        options_.silent_members_are_gone || std::ranges::count(options_.gone_members, id) > 0;
+    if (left <= Duration::zero() || are_gone) return true;
     if (std::exchange(warned_of_peers_, true)) return false;
     options_.logger->Log(
         LogLevel::kWarn,
         "the recovery waits: so many members are silent that they may serve on each other's word",
         {{"at_most_s", left / std::chrono::seconds(1)},
-         {"advice", internal::kSilentMembersAdvice}});
+         {"advice", internal::SilentMembersAdvice("all silent members", id)}});
     return false;
   }
 

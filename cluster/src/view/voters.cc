@@ -3,8 +3,15 @@
 #include <algorithm>
 
 #include "quern/cluster/limits.h"
+#include "quern/runtime/internal/loss_id.h"
 
 namespace quern::cluster::internal {
+
+std::string GoneIdOf(const remoting::ProcessId& process) {
+  uint64_t digest = 0xcbf29ce484222325;  // FNV-1a
+  for (const uint8_t byte : process) digest = (digest ^ byte) * 0x100000001b3;
+  return quern::internal::LossIdOf(digest);
+}
 
 bool MayFormMajority(std::span<const Voter> voters, uint64_t from_version, size_t departed) {
   for (size_t size = 1; size <= voters.size(); ++size) {

@@ -6,16 +6,19 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
-#include <string_view>
+#include <string>
 
 #include "quern/cluster/view.h"
 
 namespace quern::cluster::internal {
 
-// The way out for an operator whose cluster waits for peer leases, for logs and errors.
-inline constexpr std::string_view kSilentMembersAdvice =
-    "if all silent members have exited, start one node with silent_members_are_gone "
-    "(QUERN_SILENT_MEMBERS_ARE_GONE=yes)";
+// Returns the id by which an operator declares that this process has exited.
+std::string GoneIdOf(const remoting::ProcessId& process);
+
+// Returns the way out for an operator whose cluster waits for peer leases, for logs and errors.
+inline std::string SilentMembersAdvice(const std::string& members, const std::string& ids) {
+  return "if " + members + " have exited, start one node with QUERN_GONE_MEMBERS=" + ids;
+}
 
 // A member of a view, as far as peer leases are concerned.
 struct Voter {

@@ -145,6 +145,8 @@ struct MembershipOptions {
   // With proof_of_exit: a member with `exit_provable` also loses its lease when its sessions are reset
   // and its address refuses connections. A firewall can fake both. Peer leases are still waited for.
   bool trust_connection_resets = false;
+  // As silent_members_are_gone, but only for the processes with these ids, which the log names.
+  std::vector<std::string> gone_members{};
 };
 
 class Membership {

@@ -123,6 +123,8 @@ struct NodeOptions {
   std::string exit_lock_folder{};
   // As ClusterNodeOptions::final_level. With an extension, the datacenters decide it instead.
   uint32_t final_level = 0;
+  // As silent_members_are_gone, but only for the processes with these ids, which the log names.
+  std::vector<std::string> gone_members{};
 };
 
 // A member as other nodes see it.

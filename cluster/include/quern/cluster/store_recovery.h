@@ -20,6 +20,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/former_store.h"
@@ -40,6 +41,7 @@ struct StoreRecoveryOptions {
   Random* random = &SystemRandom();
   Logger* logger = &NullLogger();
   bool silent_members_are_gone = false;  // as in MembershipOptions: peer leases are not waited for
+  std::vector<std::string> gone_members = {};  // the same, if it has the id that this recovery logs
 };
 
 class StoreRecovery {
