@@ -48,6 +48,7 @@ quern_cc_library(
     src/cluster_node.cc
     src/config.cc
     src/control_plane/census_file.cc
+    src/control_plane/consent.cc
     src/control_plane/control_plane_source.cc
     src/control_plane/embedded_cluster.cc
     src/control_plane/home_states.cc
@@ -108,6 +109,7 @@ quern_cc_library(
     src/state_store/store_lease.cc
     src/state_store/store_user.cc
     src/state_store/store_witnesses.cc
+    src/state_store/used_folder.cc
     src/stop/accepted_work.cc
     src/stop/hand_over.cc
     src/stop/orderly_stop.cc

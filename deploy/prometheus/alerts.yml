@@ -42,8 +42,8 @@ groups:
         expr: max by (job, store) (quern_store_lost_state) == 1
         labels: {severity: critical}
         annotations:
-          summary: "The {{ $labels.store }} of {{ $labels.job }} has lost state, so grains without stored state are refused"
-          advice: "Import a backup, or let them start empty: quern accept-loss"
+          summary: "The {{ $labels.store }} of {{ $labels.job }} has lost state, so its grains are refused"
+          advice: "Restore a backup, or continue with what is left: quern accept-loss ID"
 
       - alert: QuernStoreFailing
         expr: max by (job, store) (quern_store_failing) == 1

@@ -49,8 +49,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: quern-shop, store: control_plane}
             exp_annotations:
-              summary: "The control_plane of quern-shop has lost state, so grains without stored state are refused"
-              advice: "Import a backup, or let them start empty: quern accept-loss"
+              summary: "The control_plane of quern-shop has lost state, so its grains are refused"
+              advice: "Restore a backup, or continue with what is left: quern accept-loss ID"
       - {alertname: QuernStateLost, eval_time: 8m}
       - {alertname: QuernStoreFailing, eval_time: 1m}
       - alertname: QuernStoreFailing

@@ -276,7 +276,7 @@ Status ClusterNode::Impl::ConfirmDatacenter() {
   // SQLite and a program's store are the same with and without a datacenter.
   const bool stays = options_.system.state_store != nullptr ||
                      (database == nullptr && url_.kind == ControlPlaneUrl::Kind::kEmbedded);
-  if (stays || internal::AcceptsLosses(options_)) return absl::OkStatus();
+  if (stays) return absl::OkStatus();
   const internal::AddedDatacenter added{options_,      *source_, *records_,
                                         global_.get(), database, stores_.global().name};
   return added.Confirm();
@@ -334,8 +334,8 @@ Status ClusterNode::Impl::PrepareSystem() {
     system_->Service<cluster::internal::StoredGrains>().Use(
         {options_.cluster, database != nullptr ? database : source_->Catalog(),
          source_->StatesPlane(), home_states_.plane(), global_database});
-    const Status complete =
-        internal::CheckRestoresAreComplete(system_->Service<cluster::internal::StoredGrains>());
+    const Status complete = internal::CheckRestoresAreComplete(
+        system_->Service<cluster::internal::StoredGrains>(), options_.join_timeout);
     if (!complete.ok()) return complete;
   }
   system_->Service<internal::StoreRisks>().Check({source_.get(), global_source_.get()},

@@ -109,16 +109,20 @@ TEST_F(StateEraserTest, AnActiveGrainStillPutsBackARecordThatWasLost) {
 
   EXPECT_TRUE(Save(*a, claims_[0]).ok());
 
+  Accept(*a);
   EXPECT_TRUE(Claim(*a, "0").value().exists);
 }
 
 TEST_F(StateEraserTest, NothingIsDeletedWhileALossIsNotAccepted) {
   const auto a = Start("a");
   Fill(*a);
+  const auto clear = [&](auto done) { a->store->Clear(claims_[0], 5s, done); };
+  const StateClaim cleared = Await<StatusOr<StateClaim>>(clear).value();
   Vanish("1");
   ASSERT_EQ(CodeOfClaim(*a, "1"), kLost);
 
-  ClearAndRetire(*a, "0");
+  a->store->Retire(cleared);
+  time_.RunFor(10s);
 
   EXPECT_EQ(records(), 4);
 }

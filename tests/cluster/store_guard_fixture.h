@@ -18,6 +18,7 @@
 #include "quern/cluster/scoped_control_plane.h"
 #include "quern/cluster/store_guard.h"
 #include "quern/cluster/v1/cluster.pb.h"
+#include "quern/runtime/internal/loss_id.h"
 #include "quern/testing/virtual_time.h"
 
 namespace quern::cluster::store_guard_test {
@@ -63,6 +64,7 @@ class StoreGuardTest : public ::testing::Test {
       options.cluster = "c";
       options.on_census = [this](const KnownCensus& census) { known = census; };
       options.on_acceptance = [this] { ++acceptances; };
+      options.on_loss = [this] { ++losses; };
       options.clock = &test.time_;
       options.random = test.random_.get();
       guard = StoreGuard::Start(plane, *executor, std::move(options));
@@ -78,6 +80,7 @@ class StoreGuardTest : public ::testing::Test {
     WatchedPlane plane;
     KnownCensus known;
     int acceptances = 0;
+    int losses = 0;
     std::shared_ptr<StoreGuard> guard;
     std::optional<ControlPlaneStateStore> store;
   };
@@ -109,6 +112,22 @@ class StoreGuardTest : public ::testing::Test {
   std::string Accept(Process& process) {
     return Await<StatusOr<std::string>>([&](auto done) { process.guard->AcceptLoss(5s, done); })
         .value();
+  }
+
+  std::string Accept(Process& process, const std::string& id) {
+    return Await<StatusOr<std::string>>(
+               [&](auto done) { process.guard->AcceptLossById(id, 5s, done); })
+        .value();
+  }
+  static std::string LossIdOn(Process& process) {
+    return quern::internal::LossIdIn(process.guard->health().loss);
+  }
+  uint64_t RevisionOf(const std::string& key) {
+    const std::string name = StateKey("c", GrainId("k", key));
+    return Await<StatusOr<Record>>(
+               [&](auto done) { operator_->Get(Table::kState, name, 1s, done); })
+        .value()
+        .revision;
   }
 
   // Saves the grains "0" to "4", and lets the census count them.

@@ -23,7 +23,7 @@ TEST_F(StoreGuardTest, NodesThatStartTogetherOnANewStoreAgreeOnItsId) {
   EXPECT_EQ(a->known.id, b->known.id);
 }
 
-TEST_F(StoreGuardTest, AfterARecordHasVanishedOnlyGrainsWithARecordStart) {
+TEST_F(StoreGuardTest, AfterARecordHasVanishedNothingIsClaimedOrSaved) {
   const auto a = Start("a");
   Fill(*a);
 
@@ -32,9 +32,104 @@ TEST_F(StoreGuardTest, AfterARecordHasVanishedOnlyGrainsWithARecordStart) {
   const Status refused = Claim(*a, "1").status();
   EXPECT_EQ(refused.code(), kLost);
   EXPECT_THAT(refused.ToString(), HasSubstr("at least 1 of its 6 records have vanished"));
-  EXPECT_THAT(refused.ToString(), HasSubstr("quern accept-loss"));
+  EXPECT_THAT(refused.ToString(), HasSubstr("quern accept-loss " + LossIdOn(*a) + '"'));
   EXPECT_EQ(CodeOfClaim(*a, "new"), kLost);
+  EXPECT_EQ(CodeOfClaim(*a, "2"), kLost);
+  EXPECT_EQ(CodeOfClaim(*Start("b"), "2"), kLost);
+  EXPECT_EQ(Save(*a, claims_[2]).status().code(), kLost);
+  const auto commit = [&](auto done) { a->store->SaveAll({{claims_[2], {}}}, 5s, done); };
+  EXPECT_EQ(Await<StatusOr<std::vector<StateClaim>>>(commit).status().code(), kLost);
+  EXPECT_EQ(RevisionOf("2"), claims_[2].revision);
+  EXPECT_EQ(a->losses, 1);
+  Accept(*a);
   EXPECT_EQ(Claim(*a, "2")->snapshot.data, "x");
+}
+
+TEST_F(StoreGuardTest, AStoredGrainWaitsForTheFirstAuditAndStartsWhenThatCanRun) {
+  FillAndStop();
+  const auto a = Start("a");
+  a->plane.forced_count = absl::UnavailableError("no leader");
+
+  EXPECT_EQ(CodeOfClaim(*a, "1"), absl::StatusCode::kUnavailable);
+
+  a->plane.forced_count.reset();
+  EXPECT_EQ(CodeOfClaim(*a, "1"), kOk);
+}
+
+TEST_F(StoreGuardTest, ADataFolderShowsThatARecordWentBackAlthoughTheCountIsTheSame) {
+  auto a = Start("a");
+  Fill(*a);
+  store_.Flush(Table::kControl);
+  store_.Flush(Table::kState);
+  ASSERT_TRUE(Save(*a, claims_[1]).ok());
+  time_.RunFor(2 * kCensusLag);
+  const KnownCensus known = a->known;
+  a.reset();
+
+  LoseUnflushed();
+
+  a = Start("a", {.cluster = {}, .known = known});
+  EXPECT_THAT(Claim(*a, "1").status().ToString(), HasSubstr("its last saves have vanished"));
+  Accept(*a);
+  EXPECT_EQ(CodeOfClaim(*Start("b", {.cluster = {}, .known = known}), "1"), kOk);
+  time_.RunFor(1min);
+  EXPECT_EQ(CodeOfClaim(*a, "new"), kOk);
+}
+
+TEST_F(StoreGuardTest, TheCensusShowsThatOnlyTheTableOfStatesWentBack) {
+  auto a = Start("a");
+  Fill(*a);
+  store_.Flush(Table::kState);
+  ASSERT_TRUE(Save(*a, claims_[1]).ok());
+  ASSERT_TRUE(Await<Status>([&](auto done) { a->guard->Flush(1s, done); }).ok());
+  a.reset();
+
+  store_.LoseUnflushed(Table::kState);
+
+  EXPECT_EQ(CodeOfClaim(*Start("b"), "1"), kLost);
+}
+
+TEST_F(StoreGuardTest, AReplicaThatLagsBehindASaveIsNoLoss) {
+  const auto a = Start("a");
+  Fill(*a);
+
+  a->plane.forced_count = RecordCount{.records = 6, .revision = claims_[0].revision};
+  time_.RunFor(1min);
+
+  EXPECT_EQ(CodeOfClaim(*a, "1"), kOk);
+}
+
+TEST_F(StoreGuardTest, AnIdAcceptsOneLossAndNoLaterOneOfTheSameSort) {
+  StoreGuardOptions options{.cluster = {}, .pinned_id = FillAndStop().id};
+  LoseUnflushed();
+  auto a = Start("a", options);
+  ASSERT_EQ(CodeOfClaim(*a, "1"), kLost);
+  EXPECT_EQ(Accept(*a, ""), "");
+  EXPECT_EQ(Accept(*a, "0123456789ab"), "");
+  options.accepted_losses = {LossIdOn(*a)};
+
+  a = Start("b", options);
+  EXPECT_EQ(CodeOfClaim(*a, "1"), kOk);
+
+  a.reset();
+  LoseUnflushed();
+  a = Start("c", options);
+  EXPECT_EQ(CodeOfClaim(*a, "1"), kLost);
+  EXPECT_THAT(Accept(*a, LossIdOn(*a)), HasSubstr("emptied"));
+  EXPECT_EQ(CodeOfClaim(*a, "1"), kOk);
+}
+
+TEST_F(StoreGuardTest, ALossThatAnOlderNodeHasNotedGetsAnId) {
+  const KnownCensus known = FillAndStop();
+  v1::StateCensus census;
+  census.set_id(known.id);
+  census.set_round(known.round);
+  census.set_loss("it is gone");
+  Overwrite(Table::kControl, "c.census", census.SerializeAsString());
+  const auto a = Start("a");
+  ASSERT_EQ(CodeOfClaim(*a, "1"), kLost);
+
+  EXPECT_THAT(Accept(*a, LossIdOn(*a)), HasSubstr("it is gone"));
 }
 
 TEST_F(StoreGuardTest, AfterALossARecordWithoutStateIsRefusedToo) {
@@ -77,6 +172,17 @@ TEST_F(StoreGuardTest, TheRefusalHoldsOnAllNodesUntilOneAcceptsTheLoss) {
   EXPECT_EQ(Accept(*c), "");
 }
 
+TEST_F(StoreGuardTest, ASaveNoticesThatAnotherNodeHasAcceptedTheLoss) {
+  const auto a = Start("a");
+  Fill(*a);
+  Vanish("1");
+  ASSERT_EQ(CodeOfClaim(*a, "1"), kLost);
+
+  Accept(*Start("b"));
+
+  EXPECT_TRUE(Save(*a, claims_[2]).ok());
+}
+
 TEST_F(StoreGuardTest, AnAcceptanceDoesNotCoverTheNextLoss) {
   const auto a = Start("a");
   Fill(*a);
@@ -108,6 +214,7 @@ TEST_F(StoreGuardTest, ASaveThatRecreatesItsRecordReportsTheLossEvenWithoutACoun
   time_.RunFor(100ms);
 
   EXPECT_EQ(CodeOfClaim(*Start("b"), "new"), kLost);
+  Accept(*a);
   EXPECT_EQ(Claim(*a, "1")->snapshot.data, "x");
 }
 
@@ -205,6 +312,8 @@ TEST_F(StoreGuardTest, ARestoreTakesThePlaceOfTheStoreThatTheNextNodesExpect) {
 
   EXPECT_EQ(CodeOfClaim(*Start("a", former), "x"), kOk);
   EXPECT_EQ(CodeOfClaim(*Start("b", former), "y"), kOk);
+  EXPECT_EQ(CodeOfClaim(*Start("ran longer", {.cluster = {}, .known = {7, 9, 500, 900}}), "y"),
+            kOk);
   EXPECT_EQ(CodeOfClaim(*Start("c", {.cluster = {}, .pinned_id = 8}), "z"), kLost);
 }
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections.abc
+import re
 import time
 
 from cases import case
@@ -50,7 +51,8 @@ def go_back(cluster: PostgresCluster, copied: float, end_database: Step, start_c
     let_pass(stage, 2 * cluster.lease, "the database gets more writes than it has lost")
     cluster.wait(lambda: refuses_lost_grains(cluster, ended), START, "the refusal lasts until the loss is accepted")
 
-    code, said = cluster.quern("n3", "accept-loss")
+    loss = re.findall(r"quern accept-loss (\w{12})", cluster.quern("n3", "accept-loss")[1])[0]
+    code, said = cluster.quern("n3", "accept-loss", loss)
     expect("the loss can be accepted", code == 0 and "is accepted" in said, said)
     accepted = time.monotonic()
     cluster.wait(lambda: cluster.saved(FIRST, accepted) >= set(LOST) and cluster.ask_blobs("n1", "size") == {"0"}, START,

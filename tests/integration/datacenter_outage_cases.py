@@ -179,6 +179,8 @@ def global_control_plane_restored(stage: Stage) -> None:
     replace_the_store(both, with_backup=True)
 
     await_recovery(both)
+    both.accept_loss("us-1")
+    both.serves()
     both.expect_own_grains_to_work(*DATACENTERS)
     judge_across_the_loss(both, lost_at)
     evicted = [line for node in both.nodes.values() for line in node.said("evicted")]
@@ -199,6 +201,8 @@ def global_control_plane_restored_between_runs(stage: Stage) -> None:
     both.start(*DATACENTERS)
 
     await_recovery(both)
+    both.accept_loss("us-1")
+    both.serves()
     judge_across_the_loss(both, lost_at)
 
 

@@ -1,4 +1,4 @@
-"""Stores that lose records. No grain starts empty until the loss is accepted."""
+"""Stores that lose records. No grain is served until the loss is accepted."""
 
 from __future__ import annotations
 
@@ -53,7 +53,11 @@ class Operator:
         """Expects that `quern check` names the loss and the command, and that this command ends it."""
         code, said = self.run("check", "--timeout", "5s")
         expect("quern check is critical and names the way out", code != 0 and "state_lost" in said and "quern accept-loss" in said, said)
-        code, said = self.run("accept-loss")
+        loss = re.findall(r"quern accept-loss (\w{12})", said)[0]
+        for wrong in ((), ("0123456789ab",)):
+            code, said = self.run("accept-loss", *wrong)
+            expect("only its id accepts a loss", code != 0 and loss in said, said)
+        code, said = self.run("accept-loss", loss)
         expect("the loss can be accepted", code == 0 and "is accepted" in said, said)
         until("the acceptance ends the problem", lambda: "state_lost" not in self.check(), self.check)
 
@@ -82,18 +86,15 @@ class BlobNode:
         expect("a node logs the id of its store", len(ids) == 1, self.process.tail())
         return f"QUERN_CONTROL_PLANE_ID={ids[0]}"
 
-    def expect_refusals(self, saved: list[int]) -> set[int]:
-        """Returns the grains that are refused; there must be some."""
-        sizes = self.sizes(len(saved))
-        wrong = [f"b{number}: {size}" for number, size in enumerate(sizes) if size not in (str(saved[number]), "DATA_LOSS")]
-        expect(NEVER_EMPTY, not wrong, f"{len(wrong)} of {len(saved)} do not, such as {wrong[:3]}")
-        lost = {number for number, size in enumerate(sizes) if size == "DATA_LOSS"}
-        expect("the fault has removed records", bool(lost), sizes)
-        why = self.process.command(f"why {min(lost)}", "because ", PATIENCE, "a refused grain answers")
-        expect("the refusal names the way out", "quern accept-loss" in why, why)
+    def expect_refusals(self, count: int) -> str:
+        """Returns the id of the loss."""
+        sizes = self.sizes(count)
+        expect("no grain answers while a loss is not accepted", set(sizes) == {"DATA_LOSS"}, sizes)
+        why = self.process.command("why 0", "because ", PATIENCE, "a refused grain answers")
+        ids = re.findall(r"quern accept-loss (\w{12})", why)
+        expect("the refusal names the way out", len(ids) == 1, why)
         expect("the loss is logged", bool(self.process.said("the store has lost state: ")), self.process.tail())
-        self._stage.say(f"{len(lost)} of {len(saved)} grains are refused, and the others have their state")
-        return lost
+        return str(ids[0])
 
     def expect_service(self, saved: list[int], lost: collections.abc.Container[int] = ()) -> None:
         """Also asks a grain that has never existed."""
@@ -116,11 +117,14 @@ def start_broker(stage: Stage, name: str = "server") -> Broker:
 def refuse_and_accept(stage: Stage, broker: Broker, saved: list[int], *variables: str) -> None:
     """Starts a node with `variables` on a store that has lost records, and later ones without."""
     node = BlobNode(stage, broker, *variables)
-    lost = node.expect_refusals(saved)
+    loss = node.expect_refusals(len(saved))
     node.end()
     node = BlobNode(stage, broker)
-    expect("the refusal outlasts a restart", node.expect_refusals(saved) == lost, lost)
+    expect("the refusal outlasts a restart", node.expect_refusals(len(saved)) == loss, loss)
     node.operator.accept_loss()
+    lost = {number for number, size in enumerate(node.sizes(len(saved))) if size == "0"}
+    expect("the fault has removed records", bool(lost), lost)
+    stage.say(f"{len(lost)} of {len(saved)} grains were lost, and the others have their state")
     node.expect_service(saved, lost)
     node.end()
     node = BlobNode(stage, broker, *variables)
@@ -189,39 +193,40 @@ def loss_of_the_store_at_a_restart(stage: Stage) -> None:
 
 @case(quick=False)
 def loss_by_a_foreign_store(stage: Stage) -> None:
-    """A node with a data folder, and then one with a pinned id, starts on another store with more records."""
-    own = start_broker(stage)
+    """A node with a data folder starts on another store with more records."""
+    own, foreign = start_broker(stage), start_broker(stage, "second")
     data = f"QUERN_DATA={stage.folder}/data"
-    first = fill(stage, own, data)
-
-    def start_on_another_store(name: str, variable: str) -> None:
-        foreign = start_broker(stage, name)
-        node = BlobNode(stage, foreign)
-        node.grow(2 * FEW, 9)
-        node.end()
-        node = BlobNode(stage, foreign, variable)
-        node.expect_refusals([9] * 2 * FEW + [7])
-        node.end()
-        node = BlobNode(stage, own, variable)  # a wrong URL has not harmed the right store
-        node.expect_service([7] * FEW)
-        node.end()
-        refuse_and_accept(stage, foreign, [9] * 2 * FEW + [7], variable)
-
-    start_on_another_store("second", data)
-    start_on_another_store("third", first.pin())
+    fill(stage, own, data)
+    node = BlobNode(stage, foreign)
+    node.grow(2 * FEW, 9)
+    node.end()
+    node = BlobNode(stage, foreign, data)
+    node.expect_refusals(2 * FEW + 1)
+    node.end()
+    node = BlobNode(stage, own, data)  # a wrong URL has not harmed the right store
+    node.expect_service([7] * FEW)
+    node.end()
+    refuse_and_accept(stage, foreign, [9] * 2 * FEW + [7], data)
 
 
 @case(quick=False)
 def loss_is_accepted_by_a_setting(stage: Stage) -> None:
-    """The server is emptied, and a node starts with QUERN_RECOVER_CONTROL_PLANE=yes."""
+    """The server is emptied twice. QUERN_ACCEPT_LOSS accepts the first loss, and not the second."""
     broker = start_broker(stage)
     data = f"QUERN_DATA={stage.folder}/data"
     fill(stage, broker, data)
     empty(stage, broker)
     node = BlobNode(stage, broker, data, "QUERN_RECOVER_CONTROL_PLANE=yes")
+    accepts = f"QUERN_ACCEPT_LOSS={node.expect_refusals(FEW)}"
+    node.end()
+    node = BlobNode(stage, broker, data, accepts)
     node.expect_service([0] * FEW)
     node.end()
     expect("the loss is logged", bool(node.process.said("a loss of state is accepted")), node.process.tail())
+    empty(stage, broker)
+    node = BlobNode(stage, broker, data, accepts)
+    node.expect_refusals(FEW)
+    node.end()
 
 
 class SingleCopy(Replicas):

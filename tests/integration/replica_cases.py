@@ -224,7 +224,7 @@ def replicas_survivor_lags(stage: Stage) -> None:
 @case(quick=False)
 def replicas_buckets_deleted(stage: Stage) -> None:
     """Three servers: the bucket of the views is deleted, and later all three buckets. The nodes accept each loss"""
-    replicas = Replicas(stage, "QUERN_RECOVER_CONTROL_PLANE=yes")
+    replicas = Replicas(stage, "QUERN_SERVE_AFTER_ANY_LOSS=yes")
     for tables in (TABLES[:1], TABLES):
         for table in tables:
             replicas.request("s0", f"STREAM.DELETE.KV_faults-{table}")
@@ -237,8 +237,8 @@ def replicas_buckets_deleted(stage: Stage) -> None:
 
 @case(quick=False)
 def replicas_backup_restored(stage: Stage) -> None:
-    """Three servers: a backup of their folders is restored while the nodes run"""
-    replicas = Replicas(stage)
+    """Three servers: a backup of their folders is restored while the nodes run. They accept each loss"""
+    replicas = Replicas(stage, "QUERN_SERVE_AFTER_ANY_LOSS=yes")
     saved = [ask for asks in History.read(stage.folder / "history").asks.values() for ask in asks if ask.code == "OK"]
     replicas.copy_data("jetstream", "backup")
     replicas.cluster.serves()

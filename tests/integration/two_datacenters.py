@@ -5,6 +5,7 @@ from __future__ import annotations
 import collections.abc
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import time
@@ -122,8 +123,10 @@ class TwoDatacenters:
         return self._admin_status(name, "'GET', '/ready'") == 200
 
     def accept_loss(self, name: str) -> None:
-        status = self._admin_status(name, "'POST', '/api/v1/accept-loss', '{}', {'Content-Type': 'application/json'}")
-        expect("a loss can be accepted", status == 200, status)
+        """Accepts the loss that the node finds, if there is one."""
+        for loss in re.findall(r"quern accept-loss (\w{12})", self.quern(name, "accept-loss")[1]):
+            code, said = self.quern(name, "accept-loss", loss)
+            expect("a loss can be accepted", code == 0, said)
 
     def quern(self, name: str, *arguments: str) -> tuple[int, str]:
         """Runs the tool on the machine of a node. Returns its exit code and all that it has printed, in one line."""

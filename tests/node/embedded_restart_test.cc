@@ -1,17 +1,21 @@
 // A single node on SQLite, whose embedded control plane begins empty at each start.
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sqlite3.h>
 
 #include <atomic>
 #include <filesystem>
+#include <sstream>
 #include <string>
 
 #include <absl/synchronization/notification.h>
 
+#include "../runtime/shrinking_input.h"
 #include "quern/cluster_node.h"
 #include "quern/locks.h"
 #include "quern/named_actors.h"
+#include "quern/runtime/journal.h"
 #include "quern/runtime/sqlite_state_store.h"
 #include "quern/runtime/state.h"
 #include "quern/runtime/state_transfer.h"
@@ -56,6 +60,26 @@ struct Sum : Grain<SumApi> {
   State<int> sum{this};
 };
 
+struct Total {
+  void Apply(const Add& add) { sum += add.amount; }
+
+  int sum = 0;
+};
+struct LedgerApi : Protocol<int(Add)> {
+  static constexpr std::string_view kKind = "ledger";
+};
+struct Ledger : Grain<LedgerApi> {
+  StatusOr<int> On(const Add& add) {
+    if (add.amount == 0) return total->sum;
+    total.Record(add);
+    return total.SaveThen(total->sum);
+  }
+
+  Journal<Total, Add> total{this};
+};
+
+using ::testing::HasSubstr;
+
 class EmbeddedRestartTest : public ::testing::Test {
  protected:
   void SetUp() override { ASSERT_NE(mkdtemp(folder_.data()), nullptr); }
@@ -76,6 +100,36 @@ class EmbeddedRestartTest : public ::testing::Test {
                  .admin = {.local_socket = false}})
                 .value();
     return node_->system();
+  }
+
+  // Runs a node for one call, and returns its answer or the error.
+  std::string Visit(int amount, ClusterNodeOptions options = {}) const {
+    options.data = folder_;
+    options.kinds = {KindOf<Sum>()};
+    options.log = LogLevel::kOff;
+    options.admin.local_socket = false;
+    const auto node = ClusterNode::Start(options);
+    const StatusOr<int> sum =
+        node.ok() ? (*node)->Grain<SumApi>("a").Ask(Add{amount}) : node.status();
+    return sum.ok() ? std::to_string(*sum) : sum.status().ToString();
+  }
+  void CopyFile(const std::string& from, const std::string& to) const {
+    std::filesystem::copy_file(folder_ + from, folder_ + to,
+                               std::filesystem::copy_options::overwrite_existing);
+  }
+  std::unique_ptr<SqliteStateStore> OpenFile(const std::string& name = "/state.db") const {
+    return SqliteStateStore::Open({.path = folder_ + name}).value();
+  }
+  void PutAnOldFileBack() const {
+    ASSERT_EQ(Visit(100), "100");
+    CopyFile("/state.db", "/old.db");
+    ASSERT_EQ(Visit(900), "1000");
+    CopyFile("/state.db", "/new.db");
+    CopyFile("/old.db", "/state.db");
+  }
+  static std::string IdIn(const std::string& refusal) {
+    const std::string setting = "QUERN_ACCEPT_LOSS=";
+    return refusal.substr(refusal.find(setting) + setting.size(), 12);
   }
 
   std::string folder_ = std::filesystem::temp_directory_path() / "quern-restart-XXXXXX";
@@ -120,6 +174,73 @@ TEST_F(EmbeddedRestartTest, AGrainThatWasOnlyReadLeavesNoRecord) {
   sqlite3_exec(file, "SELECT key FROM grain_state WHERE kind = 'sum'", append, &keys, nullptr);
   sqlite3_close(file);
   EXPECT_EQ(keys, "saved");
+}
+
+TEST_F(EmbeddedRestartTest, AnOldFileServesNothingUntilItsLossIsAcceptedAndAnIdFitsNoLaterOne) {
+  PutAnOldFileBack();
+
+  const std::string refusal = Visit(1);
+  ASSERT_THAT(refusal, HasSubstr("DATA_LOSS"));
+  CopyFile("/state.db", "/noted.db");
+  ClusterNodeOptions options{.accept_loss = {"0123456789ab"}};
+  EXPECT_EQ(IdIn(Visit(0, options)), IdIn(refusal));
+  options.accept_loss = {IdIn(refusal)};
+  EXPECT_EQ(Visit(5, options), "105");
+
+  for (const char* copy : {"/noted.db", "/old.db"}) {
+    CopyFile(copy, "/state.db");
+    EXPECT_THAT(Visit(0, options), HasSubstr("DATA_LOSS")) << copy;
+  }
+  EXPECT_EQ(Visit(0, {.serve_after_any_loss = true}), "100");
+}
+
+TEST_F(EmbeddedRestartTest, AnExplicitRecoverControlPlaneAcceptsNoLoss) {
+  PutAnOldFileBack();
+
+  setenv("QUERN_RECOVER_CONTROL_PLANE", "yes", 1);
+  const StatusOr<ClusterNodeOptions> options = ClusterNode::FromEnvironment({});
+  unsetenv("QUERN_RECOVER_CONTROL_PLANE");
+
+  EXPECT_THAT(Visit(0, options.value()), HasSubstr("DATA_LOSS"));
+}
+
+TEST_F(EmbeddedRestartTest, AnImportThatKeepsAnOldStateEndsNoLoss) {
+  PutAnOldFileBack();
+
+  ASSERT_EQ(CopyStates(*OpenFile("/new.db"), *OpenFile()).status(), Status());
+
+  EXPECT_THAT(Visit(0), HasSubstr("DATA_LOSS"));
+  EXPECT_TRUE(absl::IsDataLoss(CopyStates(*OpenFile(), *OpenFile("/other.db")).status()));
+  ASSERT_EQ(CopyStates(*OpenFile("/new.db"), *OpenFile(), {.replace = true}).status(), Status());
+  EXPECT_EQ(Visit(0), "1000");
+}
+
+TEST_F(EmbeddedRestartTest, AnImportThatFailsLeavesNoGrainEmptyAndKeepsNodesOut) {
+  const auto ask = [this](int amount) {
+    const auto file = OpenFile();
+    System system({.name = "books", .workers = 1, .state_store = file.get()});
+    EXPECT_EQ(system.Host<Ledger>({.keep_events = true}), Status());
+    const StatusOr<int> sum = system.Grain<LedgerApi>("the key").Ask(Add{amount});
+    return sum.ok() ? std::to_string(*sum) : sum.status().ToString();
+  };
+  ASSERT_EQ(ask(7), "7");
+  std::stringstream whole;
+  ASSERT_EQ(ExportStates(*OpenFile(), whole).status(), Status());
+  const size_t cut = whole.str().find("the key");
+  const auto import = [this](std::streambuf&& bytes) {
+    std::istream in(&bytes);
+    return ImportStates(in, *OpenFile(), {.replace = true}).status().code();
+  };
+
+  EXPECT_EQ(import(std::stringbuf(whole.str().substr(0, cut))), absl::StatusCode::kDataLoss);
+  EXPECT_EQ(ask(0), "7");
+  EXPECT_EQ(import(ShrinkingInput(whole.str(), cut)), absl::StatusCode::kDataLoss);
+  EXPECT_THAT(ask(0), HasSubstr("unfinished import"));
+  EXPECT_THAT(Visit(0), HasSubstr("is incomplete"));
+
+  EXPECT_EQ(import(std::stringbuf(whole.str())), absl::StatusCode::kOk);
+  EXPECT_EQ(ask(0), "7");
+  EXPECT_EQ(Visit(0), "0");
 }
 
 TEST_F(EmbeddedRestartTest, FencingTokensRiseAtEachStart) {

@@ -1,5 +1,6 @@
 // Nodes on one real nats-server that loses its data.
 
+#include <filesystem>
 #include <fstream>
 #include <functional>
 #include <future>
@@ -181,6 +182,59 @@ TEST_F(NodeRecoveryTest, AGlobalGrainIsRefusedOnAGlobalPlaneThatLacksThePinnedId
   const MetricsSnapshot metrics = node->system().Metrics();
   EXPECT_EQ(metrics.Value("quern_store_lost_state", "global_control_plane"), 1);
   EXPECT_EQ(metrics.Value("quern_store_lost_state", "control_plane"), 0);
+}
+
+TEST_F(NodeRecoveryTest, AMistypedPinnedIdStopsOnlyItsOwnNode) {
+  const auto node = ClusterNode::Start(Options()).value();
+  ASSERT_EQ(Add(*node), "1 in incarnation 1");
+  ClusterNodeOptions mistyped = Options();
+  mistyped.control_plane_id = "00000000000000a7";
+
+  EXPECT_THAT(ClusterNode::Start(mistyped).status().ToString(),
+              ::testing::HasSubstr("not 00000000000000a7: correct this setting"));
+
+  EXPECT_EQ(Add(*node, "new"), "1 in incarnation 1");
+}
+
+TEST_F(NodeRecoveryTest, ADataFolderTellsAnOldCopyOfTheServerFromACompleteOne) {
+  ClusterNodeOptions options = Options();
+  options.data = folder_.path() + "/node";
+  const auto visit_copy = [&](const std::string& from, const std::string& to) {
+    server_.reset();
+    std::filesystem::copy(folder_.path() + from, folder_.path() + to,
+                          std::filesystem::copy_options::recursive);
+    server_ = cluster::NatsServer::Start({.data_folder = folder_.path() + to}).value();
+    options.control_plane = server_->url();
+    return Add(*ClusterNode::Start(options).value());
+  };
+  ASSERT_EQ(Add(*ClusterNode::Start(options).value()), "1 in incarnation 1");
+
+  EXPECT_EQ(visit_copy("/first", "/complete"), "2 in incarnation 1");
+  EXPECT_THAT(visit_copy("/first", "/old"), ::testing::HasSubstr("its last saves have vanished"));
+}
+
+TEST_F(NodeRecoveryTest, ADataFolderRefusesAnEmptyStoreUnderAWrongOrMissingSetting) {
+  ClusterNodeOptions right = Options();
+  right.data = folder_.path() + "/node";
+  ClusterNodeOptions renamed = right;
+  renamed.cluster = "shpo";
+  ClusterNodeOptions embedded = right;
+  embedded.control_plane = "embedded";
+  const auto visit = [](const ClusterNodeOptions& options) {
+    const auto node = ClusterNode::Start(options);
+    return node.ok() ? Add(**node) : node.status().ToString();
+  };
+  ASSERT_EQ(visit(right), "1 in incarnation 1");
+
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    EXPECT_THAT(visit(renamed), ::testing::HasSubstr("under the name \"shop\""));
+    EXPECT_THAT(visit(embedded), ::testing::HasSubstr("in NATS or etcd"));
+  }
+
+  EXPECT_EQ(visit(right), "2 in incarnation 1");
+  embedded.data = renamed.data = folder_.path() + "/other";
+  ASSERT_THAT(visit(embedded), ::testing::StartsWith("1 in"));
+  EXPECT_THAT(visit(renamed), ::testing::HasSubstr("state.db"));
 }
 
 TEST_F(NodeRecoveryTest, AWrongPinnedIdOrACorruptFileIsRefused) {

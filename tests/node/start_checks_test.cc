@@ -311,7 +311,7 @@ TEST_F(StartChecksTest, ARenamedDatacenterIsRefusedWithoutADataFolder) {
   const std::string refusal = Try(options);
 
   EXPECT_THAT(refusal, HasSubstr("the state of the datacenter eu, which does not run"));
-  options.accept_new_homes = IdIn(refusal, "QUERN_ACCEPT_NEW_HOMES=");
+  options.accept_loss = {IdIn(refusal, "QUERN_ACCEPT_LOSS=")};
   EXPECT_EQ(Try(options), "OK");
 }
 

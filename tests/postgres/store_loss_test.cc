@@ -7,6 +7,7 @@
 #include "quern/cluster/nats_server.h"
 #include "quern/cluster_node.h"
 #include "quern/quern.h"
+#include "quern/query.h"
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/sqlite_state_store.h"
 #include "quern/runtime/state_transfer.h"
@@ -18,13 +19,16 @@ namespace quern::postgres::store_loss_test {
 struct SumApi : Protocol<int64_t(int64_t)> {
   static constexpr std::string_view kKind = "sum";
 };
+struct Total {
+  int64_t sum = 0;
+};
 struct Sum : Grain<SumApi> {
   StatusOr<int64_t> On(const int64_t& n) {
-    if (n == 0) return *total;
+    if (n == 0) return total->sum;
     if (key() != "kept") DeactivateSoon();
-    return total.SaveThen(*total += n);
+    return total.SaveThen(total->sum += n);
   }
-  State<int64_t> total{this};
+  State<Total> total{this};
 };
 
 // A shared store that was written for one kind, and so has one record per key.
@@ -47,7 +51,7 @@ struct KeyStore : MemoryStateStore {
   }
   bool seen_by_other_processes() const override { return true; }
 
-  bool is_strict = false;
+  std::atomic<bool> is_strict = false;
   std::atomic<bool> loses_next_save = false;
 };
 
@@ -134,11 +138,12 @@ TEST_F(StoreLossTest, ALaggingStandbyIsReportedAndItsPromotionIsALossOnAllNodes)
   primary->Kill();
 
   EXPECT_THAT(Count(*first, "new"), IsLost());
-  EXPECT_THAT(Count(*first, "old"), IsOkAndHolds(2));
+  EXPECT_THAT(Count(*first, "old"), IsLost());
   const Node second = Start();
   EXPECT_EQ(second->system().Metrics().Value("quern_store_lost_state", "state_store"), 1);
   EXPECT_EQ(AcceptLosses(*second), "state_store");
   for (const char* key : {"new", "a", "b", "c"}) EXPECT_THAT(Count(*first, key), IsOkAndHolds(1));
+  EXPECT_THAT(Count(*first, "old"), IsOkAndHolds(2));
 }
 
 TEST_F(StoreLossTest, ASynchronousFailoverIsNoLoss) {
@@ -169,6 +174,7 @@ TEST_F(StoreLossTest, TheControlPlaneTellsAnOldDumpFromACompleteOne) {
 
   options_.state_store = server->url();
   EXPECT_THAT(Visit("b"), IsLost());
+  EXPECT_THAT(Visit("a"), IsLost());
 }
 
 TEST_F(StoreLossTest, ADataFolderShowsEmptiedTablesUntilTheLossIsAccepted) {
@@ -292,6 +298,31 @@ TEST_F(StoreLossTest, AForgottenDatabaseIsRefusedAndLeavesNoStateFile) {
   EXPECT_THAT(Visit("a"), IsOkAndHolds(2));
 }
 
+TEST_F(StoreLossTest, ALossEndsTheActiveGrainsAndStopsQueriesUntilItIsAccepted) {
+  Server server;
+  options_.state_store = server->url();
+  options_.kinds = {KindOf<Sum>({.keep_json = true})};
+  const Node node = Start();
+  const auto kept = node->Grain<SumApi>("kept");
+  const auto query = [&] { return Query<SumApi, Total>(node->system(), {}).status(); };
+  ASSERT_THAT(kept.Ask(int64_t{5}, kPatience), IsOkAndHolds(5));
+  ASSERT_THAT(query(), IsOk());
+
+  ASSERT_EQ(
+      server.Sql("DELETE FROM quern.grain_state WHERE kind = 'quern.store' AND key <> 'user'"), "");
+  server.Await(
+      "SELECT count(*) FROM quern.grain_state WHERE position('; loss ' IN encode(data, 'escape')) "
+      "> 0",
+      "1");
+
+  EXPECT_THAT(Count(*node, "new"), IsLost());
+  EXPECT_THAT(kept.Ask(int64_t{0}, kPatience), IsLost());
+  EXPECT_THAT(query(), IsLost());
+  ASSERT_EQ(AcceptLosses(*node), "state_store");
+  EXPECT_THAT(Count(*node, "kept"), IsOkAndHolds(6));
+  EXPECT_THAT(query(), IsOk());
+}
+
 TEST_F(StoreLossTest, AnAcceptedLossEndsTheGrainsThatStillHaveLostValues) {
   Server server;
   options_.state_store = server->url();
@@ -337,10 +368,9 @@ TEST_F(StoreLossTest, ACommitThatTheProgramsStoreLosesAtOnceIsNotAcknowledged) {
 }
 
 TEST_F(StoreLossTest, AnEmptiedStoreOfTheProgramOrOfAKindIsALoss) {
-  UseFolder();
   for (const std::string name : {"state_store", "kind.sum"}) {
     std::optional<KeyStore> store(std::in_place);
-    options_.cluster += 's';
+    options_.data = folder_.path() + "/" + name;
     options_.system.state_store = name == "state_store" ? &*store : nullptr;
     options_.kinds = {KindOf<Sum>({.state_store = &*store})};
     ASSERT_THAT(Visit("a"), IsOkAndHolds(1));
@@ -370,14 +400,44 @@ TEST_F(StoreLossTest, TheStoreOfAKindRefusesASecondClusterUntilTheFirstHasStoppe
   EXPECT_THAT(Visit("user"), IsOkAndHolds(2));
 }
 
-TEST_F(StoreLossTest, AStoreThatRefusesOtherKindsServesWithoutAGuard) {
+TEST_F(StoreLossTest, AStoreThatRefusesOtherKindsIsUnavailableUntilItTakesThem) {
+  KeyStore store;
+  store.is_strict = true;
+  options_.kinds = {KindOf<Sum>({.state_store = &store})};
+  const Node node = Start();
+
+  EXPECT_THAT(node->Grain<SumApi>("a").Ask(int64_t{1}, kPatience),
+              StatusIs(Code::kUnavailable, HasSubstr("QUERN_ALLOW_UNAUDITED_STORE")));
+
+  store.is_strict = false;
+  EXPECT_THAT(Count(*node, "a"), IsOkAndHolds(1));
+}
+
+TEST_F(StoreLossTest, AStoreThatRefusesOtherKindsServesWithoutAGuardOnRequest) {
   KeyStore store;
   store.is_strict = true;
   UseFolder();
   options_.kinds = {KindOf<Sum>({.state_store = &store})};
+  options_.allow_unaudited_store = true;
 
   EXPECT_THAT(Visit("a"), IsOkAndHolds(1));
   EXPECT_THAT(Visit("b"), IsOkAndHolds(1));
+}
+
+TEST_F(StoreLossTest, AMistypedClusterNameIsRefusedOnADatabaseUntilItsIdIsAccepted) {
+  Server server;
+  UseFolder();
+  options_.state_store = server->url();
+  ASSERT_THAT(Visit("a"), IsOkAndHolds(1));
+
+  options_.cluster = "shpo";
+
+  const Status refused = Visit("a").status();
+  EXPECT_THAT(refused, StatusIs(Code::kFailedPrecondition, HasSubstr("the name \"shop\"")));
+  EXPECT_EQ(Visit("a").status(), refused);
+  const std::string text(refused.message());
+  options_.accept_loss = {text.substr(text.rfind('=') + 1)};
+  EXPECT_THAT(Visit("a"), IsOkAndHolds(1));
 }
 
 }  // namespace quern::postgres::store_loss_test

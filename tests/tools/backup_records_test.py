@@ -47,7 +47,6 @@ class RecordsTest(BackupTest):
                 self.assertNotIn("has lost", bank.log.read_text())
 
     def test_a_store_with_a_noted_loss_is_saved_only_into_a_new_file(self) -> None:
-        foreign = {"CONTROL_PLANE_ID": "0123456789abcdef"}
         for kind in ("sqlite", "postgres", "nats", "etcd"):
             with self.subTest(kind):
                 self.setUp()
@@ -64,7 +63,10 @@ class RecordsTest(BackupTest):
                     os.remove(self.data("data/state.db"))
                 elif kind == "postgres":
                     subprocess.run(["psql", store, "-qc", f"DELETE FROM quern.grain_state WHERE cluster = '{self.name}'"], check=True)
-                with self.bank(store, DATA=self.data(), **(foreign if kind in ("nats", "etcd") else {})) as bank:
+                else:  # the data folder remembers a later round
+                    for census in pathlib.Path(self.data()).glob("*.census"):
+                        census.write_text(census.read_text().replace("round=", "round=9"))
+                with self.bank(store, DATA=self.data()) as bank:
                     self.assertIn("DATA_LOSS", bank.do("close", 11))
 
                 for command in (backup, (*backup, "--allow-inconsistent"), rest, ("migrate", "--from", store, "--to", self.data("new"))):

@@ -88,7 +88,8 @@ class RegionTest(BackupTest):
         region["QUERN_REGION_STATE_STORE"] = self.servers.postgres() if self.is_postgres else other.nats("second")
         self.assertIn("REGION_STATE_STORE", self.refusal_of("de", **region), "an empty store is refused")
         self.quern("restore", copy, "--region", "eu", "--replace", env=region)
-        with self.clinic("de", QUERN_SILENT_MEMBERS_ARE_GONE="yes", **region) as de:
+        gone = self.refusal_of("de", **region).rpartition("QUERN_GONE_MEMBERS=")[2][:12]
+        with self.clinic("de", QUERN_GONE_MEMBERS=gone, **region) as de:
             self.assertEqual(self.ask(de, "de:dora", "GetNotes"), "de:dora again")
 
     def environment(self, datacenter, **variables):
@@ -159,7 +160,7 @@ class PostgresTest(RegionTest):
 
             # The last variable passes the earlier check for states.
             self.assertIn("may still run", self.refusal_of("asia", QUERN_GLOBAL_STATE_STORE=self.servers.postgres(),
-                                                           QUERN_RECOVER_CONTROL_PLANE="yes"))
+                                                           QUERN_SERVE_AFTER_ANY_LOSS="yes"))
 
 
 if __name__ == "__main__":

@@ -44,7 +44,7 @@ Status CheckNoLoss(const Store& store, const NotedLoss& noted, bool allows_loss)
     return absl::DataLossError(
         problem +
         ": run `quern restore` with an earlier backup, let the lost grains start empty with `quern "
-        "accept-loss`, or save what is left with `quern backup NEW_FILE --allow-inconsistent`");
+        "accept-loss ID`, or save what is left with `quern backup NEW_FILE --allow-inconsistent`");
   }
   std::cerr
       << "quern: warning: " << problem

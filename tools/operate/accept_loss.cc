@@ -1,4 +1,4 @@
-// `quern accept-loss`: lets grains start empty after their store has lost state.
+// `quern accept-loss`: lets grains continue after their store has lost state.
 
 #include <optional>
 #include <string>
@@ -12,21 +12,20 @@
 namespace quern::tools {
 namespace {
 
-constexpr char kAcceptLossHelp[] = R"(Lets grains start empty after their store has lost state.
+constexpr char kAcceptLossHelp[] = R"(Lets grains continue after their store has lost state.
 
-Usage: quern accept-loss [options]
+Usage: quern accept-loss [ID] [options]
 
 Examples
-  quern accept-loss                       after quern check has reported state_lost
-  quern accept-loss --node eu-west/web-1  for the stores that this node uses
+  quern accept-loss 3f2a9c1d5e7b                       with the id that quern check shows
+  quern accept-loss 3f2a9c1d5e7b --node eu-west/web-1  for a store that this node uses
 
-A store that has lost state cannot tell a lost grain from a new one, so each grain without stored state
-answers DATA_LOSS. This command ends that on all nodes, and cannot be undone: a grain that has
-started empty keeps its new state. If there is a backup, import it instead.
+While a store has lost state, all its grains answer DATA_LOSS. This command accepts one loss on all
+nodes, and cannot be undone: grains continue with older state, or start empty. If there is a backup,
+restore it instead. Without an id, the command only names the losses.
 
-It covers all stores of one node, including the global ones. That node must allow changes
-(QUERN_ADMIN_WRITABLE=yes). If none does, start one with QUERN_RECOVER_CONTROL_PLANE=yes, which
-accepts each loss while it runs.
+The node must allow changes (QUERN_ADMIN_WRITABLE=yes). If none does, start one with
+QUERN_ACCEPT_LOSS=ID.
 )";
 
 constexpr std::chrono::seconds kAcceptLossTime{10};
@@ -36,6 +35,7 @@ constexpr std::chrono::seconds kAcceptLossTime{10};
 int RunAcceptLoss(std::vector<std::string> arguments) {
   v1::AcceptLossRequest request;
   Session session("accept-loss", kAcceptLossHelp, 0);
+  session.line().AddOptional("ID", request.mutable_id());
   session.line().Add("--node", "NODE", "the node whose stores are meant", request.mutable_node());
   if (const std::optional<int> code = session.Parse(std::move(arguments))) return *code;
 
@@ -48,7 +48,7 @@ int RunAcceptLoss(std::vector<std::string> arguments) {
     text += "The loss in " + row.store() + " is accepted: " + row.loss() + ". ";
   }
   text += text.empty() ? "The stores of " + response.node() + " have no loss to accept."
-                       : "Grains without stored state now start empty.";
+                       : "Its grains now continue with what is left.";
   return session.ShowResult(response, Paragraph("", Printable(text), session.terminal().columns));
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "quern/cluster/internal/store_guards.h"
+#include "quern/runtime/internal/loss_id.h"
 
 namespace quern::admin {
 namespace {
@@ -33,17 +34,35 @@ std::string DescribeStore(const LocalNode& node, const cluster::StoreGuard& guar
   return datacenter.empty() ? store : store + " of " + datacenter;
 }
 
-Status AcceptLosses(const Call& call, const v1::AcceptLossRequest& /*request*/,
+std::string CommandFor(const LocalNode& node, const std::string& loss) {
+  return "quern accept-loss " + CleanText(quern::internal::LossIdIn(loss), kLossTextBytesMax) +
+         (node.facts.datacenter.empty() ? "" : " --node DATACENTER/NODE");
+}
+
+// Returns the answer to a request that has accepted nothing.
+Status ExplainWhyNot(const LocalNode& node, const std::string& id) {
+  std::string text = id.empty() ? "" : "no store has the loss " + CleanText(id, kLossTextBytesMax);
+  for (const auto& guard : node.system.Service<StoreGuards>().All()) {
+    const std::string loss = guard->health().loss;
+    if (loss.empty()) continue;
+    text += (text.empty() ? "" : "; ") + DescribeStore(node, *guard) + " has lost state (" +
+            CleanText(loss, kLossTextBytesMax) + "): accept that with: " + CommandFor(node, loss);
+  }
+  return text.empty() ? absl::OkStatus() : absl::FailedPreconditionError(text);
+}
+
+Status AcceptLosses(const Call& call, const v1::AcceptLossRequest& request,
                     v1::AcceptLossResponse& response) {
   response.set_node(call.node.name);
   const Time deadline = TimeAfter(SystemClock().Now(), call.timeout);
   for (const auto& guard : call.node.system.Service<StoreGuards>().All()) {
     StatusOr<std::string> loss;
     absl::Notification answered;
-    guard->AcceptLoss(deadline - SystemClock().Now(), [&](StatusOr<std::string> accepted) {
-      loss = std::move(accepted);
-      answered.Notify();
-    });
+    guard->AcceptLossById(request.id(), deadline - SystemClock().Now(),
+                          [&](StatusOr<std::string> accepted) {
+                            loss = std::move(accepted);
+                            answered.Notify();
+                          });
     answered.WaitForNotification();
     const std::string store = DescribeStore(call.node, *guard);
     if (!loss.ok()) {
@@ -55,7 +74,7 @@ Status AcceptLosses(const Call& call, const v1::AcceptLossRequest& /*request*/,
     row.set_store(store);
     row.set_loss(CleanText(*loss, kLossTextBytesMax));
   }
-  return absl::OkStatus();
+  return response.accepted().empty() ? ExplainWhyNot(call.node, request.id()) : absl::OkStatus();
 }
 
 }  // namespace
@@ -68,12 +87,10 @@ void AddLostStateProblems(LocalNode& node, v1::OverviewResponse& overview) {
     problem.set_severity(v1::Problem::CRITICAL);
     problem.set_id("state_lost");
     problem.set_text(DescribeStore(node, *guard) + " has lost state (" +
-                     CleanText(loss, kLossTextBytesMax) +
-                     "), so grains without stored state answer DATA_LOSS");
+                     CleanText(loss, kLossTextBytesMax) + "), so its grains answer DATA_LOSS");
     problem.set_advice(
-        "Import a backup (docs/operate/backup.md), or let the lost grains start empty with: "
-        "quern accept-loss" +
-        std::string(node.facts.datacenter.empty() ? "" : " --node DATACENTER/NODE"));
+        "Restore a backup (docs/operate/backup.md), or continue with what is left: " +
+        CommandFor(node, loss));
   }
 }
 

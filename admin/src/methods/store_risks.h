@@ -31,7 +31,7 @@ inline constexpr StoreRisk kStoreRisks[] = {
      .text = "PostgreSQL has standbys of which none is synchronous, so a failover can lose "
              "acknowledged saves",
      .advice = "Set synchronous_standby_names, and keep synchronous_commit above local. After such "
-               "a loss, grains without stored state answer DATA_LOSS."},
+               "a loss, all grains answer DATA_LOSS."},
     {.gauge = "quern_state_stores_without_sync",
      .id = "store_does_not_sync",
      .text = "when it started, PostgreSQL had fsync off, and so can lose acknowledged saves in a "

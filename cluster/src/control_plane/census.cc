@@ -5,13 +5,13 @@
 
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/store_guard.h"
+#include "quern/runtime/internal/loss_id.h"
 
 namespace quern::cluster::internal {
 namespace {
 
-bool Answers(const v1::StateCensus& census, uint64_t id) {
-  return id == 0 || census.id() == id || std::ranges::count(census.former_ids(), id) > 0;
-}
+// The nodes that follow the first one after a restore may remember later rounds than that one.
+constexpr uint64_t kRoundsOfARestore = uint64_t{1} << 24U;
 
 // The first sign of a loss stays.
 void MarkLoss(v1::StateCensus& census, const std::string& sign) {
@@ -32,6 +32,7 @@ void TakePlaceOf(uint64_t id, v1::StateCensus& census) {
 v1::StateCensus NewCensus(const CensusSight& sight, const v1::StateCensus& known,
                           uint64_t pinned_id, Random& random) {
   v1::StateCensus census = known;
+  census.clear_loss();  // this is a further one
   if (census.id() == 0) census.set_id(pinned_id);
   if (census.id() != 0) {
     MarkLoss(census, "it was emptied or replaced: the census of store " +
@@ -48,19 +49,26 @@ v1::StateCensus NewCensus(const CensusSight& sight, const v1::StateCensus& known
 void AddKnowledge(const v1::StateCensus& known, v1::StateCensus& census) {
   const bool is_foreign = !Answers(census, known.id());
   if (is_foreign) TakePlaceOf(known.id(), census);
+  if (census.restored())
+    return census.set_round(std::max(census.round(), known.round()) + kRoundsOfARestore);
   if (census.round() > known.round()) {
     // An acceptance covers all that is known, and a deletion only the count.
     if (census.accepted_revision() == known.accepted_revision()) MarkLoss(census, known.loss());
     return;
   }
-  if (census.restored()) return census.set_round(known.round() + 1);
-  if (census.round() < known.round()) MarkLoss(census, "it went back to an earlier state");
+  // The note of a loss in such a copy may have been accepted since, so it is replaced.
+  if (census.round() < known.round() && !is_foreign)
+    census.set_loss("it went back to an earlier state");
   census.set_round(known.round());
   MarkLoss(census, known.loss());
   if (!is_foreign) census.set_records(std::max(census.records(), known.records()));
 }
 
 }  // namespace
+
+bool Answers(const v1::StateCensus& census, uint64_t id) {
+  return id == 0 || census.id() == id || std::ranges::count(census.former_ids(), id) > 0;
+}
 
 v1::StateCensus ExpectedCensus(const CensusSight& sight, const v1::StateCensus& known,
                                uint64_t pinned_id, Random& random) {
@@ -76,6 +84,8 @@ v1::StateCensus ExpectedCensus(const CensusSight& sight, const v1::StateCensus& 
   if (sight.identity.number() > std::max<uint64_t>(census.incarnation(), 1)) {
     MarkLoss(census, kLostWrites);
   }
+  if (quern::internal::LacksLossId(census.loss()))
+    census.set_loss(quern::internal::WithLossId(census.loss(), random.Next()));
   return census;
 }
 

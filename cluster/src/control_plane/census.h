@@ -29,6 +29,9 @@ struct CensusSight {
   v1::StoreIncarnation identity;
 };
 
+// Returns true if the store has that id, or has taken the place of that store. Each store answers to 0.
+bool Answers(const v1::StateCensus& census, uint64_t id);
+
 // Returns the census that the store should have. `known` has no id if the process knows no census.
 // Every difference may come from a stale read, so only a write at the revision of `sight` proves it.
 v1::StateCensus ExpectedCensus(const CensusSight& sight, const v1::StateCensus& known,

@@ -7,6 +7,7 @@
 #include "quern/cluster/internal/full_store.h"
 #include "quern/cluster/internal/typed_records.h"
 #include "quern/cluster/keys.h"
+#include "quern/runtime/internal/loss_id.h"
 #include "quern/support/backoff.h"
 
 namespace quern::cluster::internal {
@@ -44,7 +45,10 @@ void CensusAudit::Run(const Request& request, std::function<void(const Result&)>
 }
 
 void CensusAudit::NoteLoss(const std::string& sign) {
-  if (known_.id() != 0 && known_.loss().empty()) known_.set_loss(sign);
+  if (known_.id() == 0 || !known_.loss().empty()) return;
+  known_.set_loss(quern::internal::LacksLossId(sign)
+                      ? quern::internal::WithLossId(sign, options_.random->Next())
+                      : sign);
 }
 
 void CensusAudit::Look() {
@@ -103,11 +107,22 @@ void CensusAudit::OnAnswer(const Status& status) {
   failure_.ok() ? Judge() : End(absl::UnavailableError(failure_.message()));
 }
 
+// The revisions of a store may begin again with an acceptance. A data folder cannot tell that from a deletion.
+void CensusAudit::Adopt(const v1::StateCensus& census) {
+  const bool is_accepted = census.accepted_revision() != known_.accepted_revision() ||
+                           census.incarnation() != known_.incarnation() || !known_.loss().empty();
+  const bool is_new_round = census.round() != known_.round();
+  if (census.id() != known_.id() || (is_new_round && (is_accepted || !has_adopted_)))
+    saved_revision_ = 0;
+  has_adopted_ = true;
+  known_ = census;
+}
+
 void CensusAudit::Judge() {
   const v1::StateCensus expected =
       ExpectedCensus(sight_, known_, options_.pinned_id, *options_.random);
   const bool is_stored = AgreesButForCount(expected, sight_.census);
-  if (is_stored) known_ = expected;
+  if (is_stored) Adopt(expected);
   // The probe is created before the first census, so that it is missing later only after a loss.
   const bool needs_probe = !has_seen_probe_ || (request_.tests_writes && probed_at_ == 0);
   if (needs_probe && (is_stored || sight_.revision == 0)) return Probe();
@@ -115,9 +130,10 @@ void CensusAudit::Judge() {
 
   const bool is_lost = !known_.loss().empty();
   if (!is_lost && count_ && count_->records < known_.records()) return OnFewRecords();
-  if (request_.accepts == Accepts::kRestore || (request_.accepts == Accepts::kLoss && is_lost)) {
-    return Accept();
-  }
+  if (!is_lost && count_ && count_->revision < ReachedRevision() && probed_at_ == 0) return Probe();
+  const bool accepts_loss = request_.accepts == Accepts::kLoss ||
+                            quern::internal::IsLossAmong(known_.loss(), request_.accepted_ids);
+  if (request_.accepts == Accepts::kRestore || (accepts_loss && is_lost)) return Accept();
   if (is_lost) {
     result_.has_stored_count = true;  // the acceptance will count again
     return End(absl::OkStatus());
@@ -142,8 +158,10 @@ void CensusAudit::OnFewRecords() {
   if (count_->revision < probed_at_) return Look();
   if (++low_counts_ < kLowCountsOfALoss) return Probe();
   v1::StateCensus census = known_;
-  census.set_loss("at least " + std::to_string(known_.records() - count_->records) + " of its " +
-                  std::to_string(known_.records()) + " records have vanished");
+  census.set_loss(quern::internal::WithLossId(
+      "at least " + std::to_string(known_.records() - count_->records) + " of its " +
+          std::to_string(known_.records()) + " records have vanished",
+      options_.random->Next()));
   // A refusal shows that the census was stale, and a later one may name a deletion.
   Write(census, [this, sign = census.loss()](const CasResult& write) {
     if (write.outcome != CasOutcome::kRefused) NoteLoss(sign);
@@ -175,12 +193,15 @@ void CensusAudit::Accept() {
 // The verdict does not depend on this write, and a later audit repeats it.
 void CensusAudit::StoreCount() {
   const bool is_new = count_.has_value() || !count_timeout_;
-  if (!request_.stores_count || known_.records() <= sight_.census.records()) {
-    result_.has_stored_count = is_new && known_.records() <= sight_.census.records();
+  const bool has_count = known_.records() <= sight_.census.records();
+  if (!request_.stores_count || (has_count && !has_unstored_revision())) {
+    result_.has_stored_count = is_new && has_count;
     return End(absl::OkStatus());
   }
-  Write(known_, [this, is_new](const CasResult& write) {
-    result_.has_stored_count = is_new && write.outcome == CasOutcome::kApplied;
+  v1::StateCensus census = known_;
+  census.set_settled_revision(ReachedRevision());
+  Write(census, [this, is_new, has_count](const CasResult& write) {
+    result_.has_stored_count = is_new && (has_count || write.outcome == CasOutcome::kApplied);
     End(absl::OkStatus());
   });
 }
@@ -191,19 +212,22 @@ void CensusAudit::Probe() {
       return End(absl::UnavailableError(read.status().message()));
     }
     if (read.ok() && !std::exchange(has_seen_probe_, true)) return Look();
-    WriteRecord(
-        plane_, Table::kState, key_, kProbeValue, read.ok() ? read->revision : 0, kStoreAttemptMax,
-        executor_->Wrap<CasResult>(std::bind_front(&CensusAudit::OnProbed, this, !read.ok())));
+    const uint64_t reached = sight_.revision == 0 ? 0 : ReachedRevision();
+    WriteRecord(plane_, Table::kState, key_, kProbeValue, read.ok() ? read->revision : 0,
+                kStoreAttemptMax,
+                executor_->Wrap<CasResult>(
+                    std::bind_front(&CensusAudit::OnProbed, this, !read.ok(), reached)));
   };
   plane_.Get(Table::kState, key_, kStoreAttemptMax, executor_->Wrap<StatusOr<Record>>(answered));
 }
 
-void CensusAudit::OnProbed(bool created, const CasResult& result) {
+void CensusAudit::OnProbed(bool created, uint64_t reached, const CasResult& result) {
   if (result.outcome == CasOutcome::kApplied) {
     has_seen_probe_ = true;
     probed_at_ = result.revision;
     result_.has_written = true;
     if (created && sight_.revision != 0) NoteLoss("its oldest records have vanished, or all");
+    if (result.revision <= reached) NoteLoss("its last saves have vanished");
   }
   LookAfter(result);
 }
@@ -211,7 +235,8 @@ void CensusAudit::OnProbed(bool created, const CasResult& result) {
 void CensusAudit::Write(const v1::StateCensus& census, std::function<void(const CasResult&)> then) {
   const auto answered = [this, census, then = std::move(then)](const CasResult& result) {
     if (result.outcome == CasOutcome::kApplied) {
-      const v1::StateCensus former = std::exchange(known_, census);
+      const v1::StateCensus former = known_;
+      Adopt(census);
       sight_.census = census;
       sight_.revision = result.revision;
       if (former.round() == census.round()) NoteLoss(former.loss());  // it may be newer

@@ -3,17 +3,20 @@
 //
 // A count may come from a replica that lags. So a low one counts only if it includes a write that this
 // process has just made, that of the probe: a record in Table::kState that exists for this purpose.
+// The probe also proves that the table has gone back, if it gets a revision that a save has had before.
 //
 // Executor only. No callback runs after this object is destroyed.
 
 #ifndef QUERN_CLUSTER_SRC_CONTROL_PLANE_CENSUS_AUDIT_H_
 #define QUERN_CLUSTER_SRC_CONTROL_PLANE_CENSUS_AUDIT_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "census.h"
 #include "quern/cluster/store_guard.h"
@@ -31,6 +34,7 @@ class CensusAudit {
     bool stores_count = false;
     bool tests_writes = false;
     Accepts accepts = Accepts::kNothing;
+    std::vector<std::string> accepted_ids = {};  // of losses that it accepts in any case
   };
 
   struct Result {
@@ -52,6 +56,12 @@ class CensusAudit {
   // Takes proof of a loss, which the next audit writes into the census.
   void NoteLoss(const std::string& sign);
 
+  // Takes the revision of an acknowledged save. A later acceptance or restore voids it.
+  void NoteSaved(uint64_t revision) { saved_revision_ = std::max(saved_revision_, revision); }
+  uint64_t saved_revision() const { return saved_revision_; }
+  // Returns true if the census does not show that the table has reached that revision.
+  bool has_unstored_revision() const { return saved_revision_ > known_.settled_revision(); }
+
   // Returns the census with all that this process knows. It has no id before the first audit.
   const v1::StateCensus& known() const { return known_; }
 
@@ -63,12 +73,15 @@ class CensusAudit {
   bool ReadsCensus() const { return request_.reads_census || looks_ > 1; }
   // Returns the count without the records that are being deleted.
   uint64_t CountThatStays() const;
+  uint64_t ReachedRevision() const { return std::max(saved_revision_, known_.settled_revision()); }
+  void Adopt(const v1::StateCensus& census);
   void Judge();
   void OnFewRecords();
   void Accept();
   void StoreCount();
   void Probe();
-  void OnProbed(bool created, const CasResult& result);
+  // `reached` is a revision that the table had before that write.
+  void OnProbed(bool created, uint64_t reached, const CasResult& result);
   void Write(const v1::StateCensus& census, std::function<void(const CasResult&)> then);
   // Looks again, unless the store has not answered the write.
   void LookAfter(const CasResult& write);
@@ -80,6 +93,8 @@ class CensusAudit {
   const std::string key_;  // of the census, and in Table::kState of the probe
 
   v1::StateCensus known_;
+  bool has_adopted_ = false;  // until then, `known_` has only what a KnownCensus has
+  uint64_t saved_revision_ = options_.known.revision;
   CensusSight sight_;
   bool has_seen_probe_ = false;
   bool was_recreated_ = false;  // the plane's last report

@@ -14,6 +14,14 @@
 namespace quern::cluster {
 namespace {
 
+using Finding = StoreGuard::Finding;
+
+// Returns what the guard has found, as far as it concerns this store.
+Finding FindingFor(const ControlPlaneStateStoreOptions& options) {
+  const bool asks = options.guard != nullptr && !options.replaces_lost_records;
+  return asks ? options.guard->finding() : Finding::kIntact;
+}
+
 // Claims the state for an epoch: reads the record and rewrites it under that epoch until that
 // succeeds. All attempts use the same nonce, so the claim is ours whichever of them is applied.
 //
@@ -45,12 +53,22 @@ class ClaimOperation : public StateOperation {
     if (!turn_.compare_exchange_strong(waiting, Turn::kRunning)) return false;
     const Status may_begin = MayBegin();
     if (may_begin.ok()) {
-      Read();
+      ReadIfIntact();
       return true;
     }
     turn_ = Turn::kOver;
     Fail(may_begin);
     return false;
+  }
+
+  // An audit also notices that another node has accepted the loss.
+  void ReadIfIntact() {
+    if (FindingFor(core_->options) == Finding::kIntact) return Read();
+    AskGuard(Left(), [this](const Status& verdict) { verdict.ok() ? Read() : Refuse(verdict); });
+  }
+
+  void Refuse(const Status& verdict) {
+    Fail(quern::internal::Reworded(verdict, Tried() + ": " + std::string(verdict.message())));
   }
 
   Status MayBegin() const {
@@ -81,17 +99,15 @@ class ClaimOperation : public StateOperation {
       refused_ = tried_at_ != 0;                       // or the record was retired since
       return Later([this] { Read(); });
     }
-    if (record.exists()) return OfferClaim(record);
+    if (record.exists() && FindingFor(core_->options) == Finding::kIntact)
+      return OfferClaim(record);
     // A store that loses a grain's first save may show the empty record of the claim before it.
     AskGuard(Left(), [this, record](const Status& verdict) { OnVerdict(record, verdict); });
   }
 
   void OnVerdict(const GrainStateRecord& record, const Status& verdict) {
     const bool replaces = absl::IsDataLoss(verdict) && core_->options.replaces_lost_records;
-    if (!verdict.ok() && !replaces) {
-      return Fail(quern::internal::Reworded(
-          verdict, Tried() + ": the grain has no state: " + std::string(verdict.message())));
-    }
+    if (!verdict.ok() && !replaces) return Refuse(verdict);
     if (Status may_write = MayBegin(); !may_write.ok()) return Fail(std::move(may_write));
     OfferClaim(record);
   }
@@ -155,7 +171,17 @@ class WriteOperation : public StateOperation {
         snapshot_(std::move(snapshot)),
         done_(std::move(done)) {}
 
+  // An audit also notices that another node has accepted the loss.
   void Start() {
+    if (FindingFor(core_->options) != Finding::kLost) return Begin();
+    AskGuard(Left(), [this](const Status& verdict) {
+      if (verdict.ok()) return Begin();
+      Fail(quern::internal::Reworded(verdict, Tried() + ": " + std::string(verdict.message())));
+    });
+  }
+
+ private:
+  void Begin() {
     if (const std::string excess = snapshot_ ? core_->ExcessOf(*snapshot_) : ""; !excess.empty())
       return Fail(absl::InvalidArgumentError(Tried() + ": " + excess));
     const std::optional<GrainStateRecord> base = core_->Base(id_, expected_);
@@ -163,7 +189,6 @@ class WriteOperation : public StateOperation {
     Read();
   }
 
- private:
   void OfferOver(const GrainStateRecord& base) {
     offered_ = snapshot_ ? base.Saved(*snapshot_) : base.Cleared();
     has_offer_ = true;
@@ -278,6 +303,7 @@ class WriteOperation : public StateOperation {
   void Applied(uint64_t revision) {
     offered_.set_revision(revision);
     core_->Remember(id_, offered_);
+    if (core_->options.guard != nullptr) core_->options.guard->NoteSaved(revision);
     done_(StateClaim{id_, epoch_, revision});
   }
 
@@ -377,7 +403,18 @@ StatusOr<std::string> ControlPlaneStateStore::CommitScopeOf(const StateClaim& /*
 
 void ControlPlaneStateStore::SaveAll(std::vector<StateWrite> writes, Duration timeout,
                                      std::function<void(StatusOr<std::vector<StateClaim>>)> done) {
-  std::make_shared<JointSave>(core_, std::move(writes), timeout, std::move(done))->Start();
+  const auto noted = [guard = core_->options.guard,
+                      done = std::move(done)](StatusOr<std::vector<StateClaim>> saved) {
+    if (guard != nullptr && saved.ok()) {
+      for (const StateClaim& claim : *saved) guard->NoteSaved(claim.revision);
+    }
+    done(std::move(saved));
+  };
+  const auto save = std::make_shared<JointSave>(core_, std::move(writes), timeout, noted);
+  if (FindingFor(core_->options) != Finding::kLost) return save->Start();
+  core_->options.guard->Verify(timeout, [save, noted](const Status& verdict) {
+    verdict.ok() ? save->Start() : noted(verdict);
+  });
 }
 
 void ControlPlaneStateStore::BeginRun(Duration timeout,

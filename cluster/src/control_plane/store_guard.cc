@@ -48,12 +48,17 @@ class AuditingGuard final : public StoreGuard {
   void AcceptLoss(Duration timeout, Accepted done) override {
     Wait(Wish::kAcceptLoss, timeout, std::move(done));
   }
+  void AcceptLossById(std::string id, Duration timeout, Accepted done) override {
+    Wait(Wish::kAcceptById, timeout, std::move(done), std::move(id));
+  }
   void AcceptRestore(Duration timeout, Done done) override {
     Wait(Wish::kAcceptRestore, timeout, StatusOnly(std::move(done)));
   }
   void Flush(Duration timeout, Done done) override {
     executor_->Post([this, timeout, done = std::move(done)] {
-      if (!has_created_ && !is_behind_) return done(absl::OkStatus());
+      WitnessSaves();
+      const bool has_saved = audit_.has_unstored_revision() && !failing_since_;
+      if (!has_created_ && !is_behind_ && !has_saved) return done(absl::OkStatus());
       Wait(Wish::kFlush, timeout, StatusOnly(done));
     });
   }
@@ -71,8 +76,16 @@ class AuditingGuard final : public StoreGuard {
     executor_->Post([this, revision] {
       if (revision <= audit_.known().accepted_revision()) return;
       audit_.NoteLoss("the record of an active grain has vanished");
+      if (finding() == Finding::kIntact) set_finding(Finding::kNone);
       AuditWithin(Duration::zero());
     });
+  }
+
+  void NoteSaved(uint64_t revision) override {
+    uint64_t before = saved_revision_.load(std::memory_order_relaxed);
+    while (before < revision && !saved_revision_.compare_exchange_weak(before, revision)) {
+    }
+    if (before == 0) executor_->PostAfter(kCensusLag, [this] { WitnessSaves(); });
   }
 
   const std::string& name() const override { return options_.name; }
@@ -82,12 +95,13 @@ class AuditingGuard final : public StoreGuard {
   }
 
  private:
-  enum class Wish : uint8_t { kVerify, kFlush, kAcceptLoss, kAcceptRestore };
+  enum class Wish : uint8_t { kVerify, kFlush, kAcceptById, kAcceptLoss, kAcceptRestore };
 
   struct Waiter {
     Wish wish = Wish::kVerify;
     Accepted done;
     Executor::TimerId timer = 0;
+    std::string loss_id = {};  // for kAcceptById
   };
 
   struct Acceptance {
@@ -103,13 +117,14 @@ class AuditingGuard final : public StoreGuard {
   }
   static Status Stopped() { return absl::CancelledError("the store was closed"); }
 
-  void Wait(Wish wish, Duration timeout, Accepted done) {
+  void Wait(Wish wish, Duration timeout, Accepted done, std::string loss_id = {}) {
     {
       const absl::MutexLock lock(&mutex_);
       if (!executor_->stopped()) {
         const uint64_t id = ++last_waiter_;
         waiters_[id] = {wish, std::move(done),
-                        executor_->PostAfter(timeout, [this, id] { GiveUp(id); })};
+                        executor_->PostAfter(timeout, [this, id] { GiveUp(id); }),
+                        std::move(loss_id)};
         return executor_->Post([this] { Advance(); });
       }
     }
@@ -148,14 +163,20 @@ class AuditingGuard final : public StoreGuard {
   void Advance() {
     if (is_auditing_ || is_pausing_) return;
     std::optional<Wish> wish;
+    std::vector<std::string> accepted_ids = options_.accepted_losses;
     uint64_t last = 0;
     {
       const absl::MutexLock lock(&mutex_);
-      for (const auto& [id, waiter] : waiters_) wish = std::max(wish, std::optional(waiter.wish));
+      for (const auto& [id, waiter] : waiters_) {
+        wish = std::max(wish, std::optional(waiter.wish));
+        if (waiter.wish == Wish::kAcceptById) accepted_ids.push_back(waiter.loss_id);
+      }
       last = last_waiter_;
     }
     if (!wish && !is_due_) return;
-    const CensusAudit::Request request = RequestFor(wish.value_or(Wish::kVerify));
+    CensusAudit::Request request = RequestFor(wish.value_or(Wish::kVerify));
+    request.accepted_ids = std::move(accepted_ids);
+    audit_.NoteSaved(saved_revision_.exchange(0));
     is_due_ = false;
     is_auditing_ = true;
     if (request.stores_count) is_behind_ |= has_created_.exchange(false);
@@ -233,16 +254,33 @@ class AuditingGuard final : public StoreGuard {
       const absl::MutexLock lock(&mutex_);
       before = std::exchange(health_, now);
     }
+    if (!now.loss.empty()) set_finding(Finding::kLost);
     LogChanges(before, now, accepted);
-    const KnownCensus known{census.id(), census.round(), census.records()};
-    if (failing_since_ || !now.loss.empty()) return;
+    if (before.loss.empty() && !now.loss.empty() && options_.on_loss) options_.on_loss();
+    if (!now.loss.empty()) return;
+    if (failing_since_) {
+      if (finding() == Finding::kLost) set_finding(Finding::kNone);
+      return;
+    }
     ReportAcceptance(census);
+    set_finding(Finding::kIntact);
+    const KnownCensus known{census.id(), census.round(), census.records(), audit_.saved_revision()};
     if (known == published_) return;
     if (std::exchange(published_, known).id != known.id) {
       options_.logger->Log(LogLevel::kInfo, "the store of grain state is verified",
                            {{options_.name + "_id", CensusIdText(known.id)}});
     }
     if (options_.on_census) options_.on_census(known);
+  }
+
+  // Passes the last save on without an audit. After a loss, the witness keeps what it has.
+  void WitnessSaves() {
+    audit_.NoteSaved(saved_revision_.exchange(0));
+    const bool is_news = audit_.saved_revision() > published_.revision;
+    if (!is_news || finding() != Finding::kIntact || audit_.known().round() != published_.round)
+      return;
+    published_.revision = audit_.saved_revision();
+    if (options_.on_census) options_.on_census(published_);
   }
 
   // A new round shows no acceptance, because each deletion begins one. The revisions of a rebuilt store
@@ -273,6 +311,7 @@ class AuditingGuard final : public StoreGuard {
   std::atomic<bool> has_created_{false};
   std::atomic<bool> has_written_{false};
   std::atomic<bool> has_failed_write_{false};  // the last one
+  std::atomic<uint64_t> saved_revision_{0};    // the highest that the audit has not taken yet
 
   mutable absl::Mutex mutex_;
   std::map<uint64_t, Waiter> waiters_ ABSL_GUARDED_BY(mutex_);  // in the order of arrival
@@ -298,6 +337,18 @@ class AuditingGuard final : public StoreGuard {
 }  // namespace
 
 std::string CensusIdText(uint64_t id) { return absl::StrCat(absl::Hex(id, absl::kZeroPad16)); }
+
+void FindOtherCensusId(ControlPlane& plane, const std::string& cluster, uint64_t expected_id,
+                       Duration timeout, std::function<void(StatusOr<uint64_t>)> done) {
+  plane.Get(Table::kControl, internal::CensusKey(cluster), timeout,
+            [expected_id, done = std::move(done)](const StatusOr<Record>& read) {
+              if (!read.ok() && !absl::IsNotFound(read.status())) return done(read.status());
+              v1::StateCensus census;
+              const bool is_other = read.ok() && census.ParseFromString(read->value) &&
+                                    !census.restored() && !internal::Answers(census, expected_id);
+              done(is_other ? census.id() : uint64_t{0});
+            });
+}
 
 std::shared_ptr<StoreGuard> StoreGuard::Start(ControlPlane& plane, Executor& executor,
                                               StoreGuardOptions options) {

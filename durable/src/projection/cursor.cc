@@ -16,7 +16,7 @@
 namespace quern::projection {
 
 StatusOr<std::vector<Cursor>> Cursor::Open(System& system, const ProjectionOptions& options) {
-  const StatusOr<Sources> sources = SourcesOf(system, options.kind, options.state_store);
+  const StatusOr<Sources> sources = UncheckedSourcesOf(system, options.kind, options.state_store);
   if (!sources.ok()) return sources.status();
   std::vector<Cursor> cursors;
   cursors.reserve(sources->size());
@@ -27,6 +27,7 @@ StatusOr<std::vector<Cursor>> Cursor::Open(System& system, const ProjectionOptio
 uint64_t Cursor::NewNumber() const { return (internal::RandomOf(*system_).Next() >> 2) + 1; }
 
 StatusOr<FeedPage> Cursor::Read(size_t count_max) const {
+  if (Status intact = CheckNoLoss(*system_, tables_); !intact.ok()) return intact;
   return internal::AwaitAnswer<FeedPage>(*system_, options_->timeout, [&](auto done) {
     tables_->ReadFeed({options_->kind, options_->name}, count_max, options_->timeout,
                       std::move(done));
@@ -36,6 +37,7 @@ StatusOr<FeedPage> Cursor::Read(size_t count_max) const {
 StatusOr<bool> Cursor::Move(const FeedPage& page, std::optional<ProjectionOffset> next,
                             std::vector<SqlStatement> statements,
                             std::vector<internal::OffsetStop> stops) const {
+  if (Status intact = CheckNoLoss(*system_, tables_); !intact.ok()) return intact;
   if (next.has_value()) next->revision = NewNumber();
   return internal::AwaitAnswer<bool>(*system_, options_->timeout, [&](auto done) {
     tables_->MoveOffset({{options_->kind, options_->name},

@@ -6,10 +6,11 @@
 #include "quern/runtime/internal/event_log.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/internal/table_guards.h"
 
 namespace quern::projection {
 
-StatusOr<Sources> SourcesOf(System& system, std::string_view kind, StateStore* store) {
+StatusOr<Sources> UncheckedSourcesOf(System& system, std::string_view kind, StateStore* store) {
   if (store == nullptr) {
     store = internal::HostedStoreOf(*system.Grain<internal::WakeStateApi>("any").cell(), kind);
   }
@@ -21,6 +22,18 @@ StatusOr<Sources> SourcesOf(System& system, std::string_view kind, StateStore* s
   return absl::FailedPreconditionError(
       "the state store keeps neither events nor JSON: set state_store (QUERN_STATE_STORE) to a "
       "PostgreSQL database; a single process may also use memory or SQLite");
+}
+
+Status CheckNoLoss(System& system, internal::HistoryTables* tables) {
+  return system.Service<internal::TableGuards>().Check(tables);
+}
+
+StatusOr<Sources> SourcesOf(System& system, std::string_view kind, StateStore* store) {
+  StatusOr<Sources> sources = UncheckedSourcesOf(system, kind, store);
+  for (size_t i = 0; sources.ok() && i < sources->size(); ++i) {
+    if (Status intact = CheckNoLoss(system, (*sources)[i]); !intact.ok()) return intact;
+  }
+  return sources;
 }
 
 const GrainOptions* HostedOptions(System& system, std::string_view kind) {

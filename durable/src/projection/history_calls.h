@@ -16,6 +16,13 @@ using Sources = std::vector<internal::HistoryTables*>;
 // Returns the tables of `store`. If that is null, it takes the store with which the kind is hosted, or
 // else that of the System.
 //   FAILED_PRECONDITION  It has none. The message names the setting to change.
+StatusOr<Sources> UncheckedSourcesOf(System& system, std::string_view kind, StateStore* store);
+
+// Returns DATA_LOSS while the store of the tables has a loss that is not accepted, and UNAVAILABLE before its
+// first audit.
+Status CheckNoLoss(System& system, internal::HistoryTables* tables);
+
+// Does both.
 StatusOr<Sources> SourcesOf(System& system, std::string_view kind, StateStore* store);
 
 // Returns null if this System does not host the kind.

@@ -204,17 +204,15 @@ struct ClusterNodeOptions {
   bool disable_relocation = false;
   // After the control plane has lost acknowledged writes, such as by the restore of a backup, all
   // activations end, and one lease later the cluster continues with the state that is left. False: nodes
-  // claim nothing new until all of them are restarted. Grains without stored state answer DATA_LOSS until the
-  // loss is accepted. A node accepts each loss if a file, a variable or a flag sets this to true.
+  // claim nothing new until all of them are restarted. Either way, grains answer DATA_LOSS until the loss is
+  // accepted (`accept_loss`).
   bool recover_control_plane = true;
   // The usual size of the cluster, of which a majority is a quorum (quern/quorum.h). 0: any size is.
   int expected_members = 0;
   // While the control plane is away, a node continues to serve as long as a majority of the nodes is in
   // touch with it, but at most this long. Zero switches that off. QUERN_OUTAGE_MAX=10min
   Duration outage_max = cluster::kOutageMaxDefault;
-  // Declares that the nodes which are silent when this one starts have exited. Without that, the loss
-  // of most nodes at once may stop the cluster for `outage_max`. If they do run, grains are active
-  // twice. Set it for one start only.
+  // Has no effect: use `gone_members`.
   bool silent_members_are_gone = false;
   // Replaces a node at once when its exit is proved: by its goodbye, or by a node on the same kernel, such
   // as its successor. False: the others wait for its lease. QUERN_PROOF_OF_EXIT=no
@@ -318,6 +316,16 @@ struct ClusterNodeOptions {
   // Accepts one new global control plane, or one recovery of it without some datacenters. The refusal or the log
   // names the id (docs/operate/changing-datacenters.md).
   std::string accept_global_store = {};
+  // The ids of losses of state with which the cluster may continue, as the refusal names them. An id fits no later
+  // loss (docs/operate/backup.md). QUERN_ACCEPT_LOSS=3f2a9c1d5e7b
+  std::vector<std::string> accept_loss = {};
+  // Accepts each loss at once, so that grains continue with old state or with none.
+  bool serve_after_any_loss = false;
+  // The ids of silent nodes that have exited, as the log names them. Without that, the loss of most nodes at once
+  // may stop the cluster for `outage_max`. If they do run, grains are active twice.
+  std::vector<std::string> gone_members = {};
+  // Serves from a store of the program's own that rejects the records by which a loss would show.
+  bool allow_unaudited_store = false;
 };
 
 class ClusterNode {

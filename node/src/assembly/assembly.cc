@@ -95,7 +95,7 @@ datacenter::NodeOptions NodeOptionsFrom(System& system, const ClusterNodeOptions
   node.cluster.records = stores.records;
   node.cluster.leases = stores.leases;
   node.cluster.lease = LeaseOf(options.lease, options.outage_max);
-  node.cluster.silent_members_are_gone = options.silent_members_are_gone;
+  node.cluster.gone_members = options.gone_members;
   node.cluster.proof_of_exit = options.proof_of_exit;
   node.cluster.trust_connection_resets = options.trust_connection_resets;
   node.cluster.join_timeout = options.join_timeout;

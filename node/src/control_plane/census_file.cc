@@ -21,8 +21,10 @@ using cluster::KnownCensus;
 constexpr Duration kCensusWriteDelay = std::chrono::seconds(1);
 
 std::string CensusLine(const KnownCensus& census) {
+  const std::string revision =
+      census.revision == 0 ? "" : " revision=" + std::to_string(census.revision);
   return absl::StrCat("id=", cluster::CensusIdText(census.id), " round=", census.round,
-                      " records=", census.records, "\n");
+                      " records=", census.records, revision, "\n");
 }
 
 std::optional<KnownCensus> ParseCensusLine(const std::string& line) {
@@ -32,6 +34,8 @@ std::optional<KnownCensus> ParseCensusLine(const std::string& line) {
       !absl::SimpleAtoi(words[5], &census.records)) {
     return std::nullopt;
   }
+  const bool has_revision = words.size() > 7 && words[6] == "revision";
+  if (has_revision && !absl::SimpleAtoi(words[7], &census.revision)) return std::nullopt;
   census.id = ParseCensusId(words[1]).value_or(0);
   return census.id != 0 ? std::optional(census) : std::nullopt;
 }

@@ -1,5 +1,5 @@
 // The file in a data folder by which a node recognises its store after a restart. It has one line:
-// "id=9f2c4a6b8d0e1f23 round=1 records=301".
+// "id=9f2c4a6b8d0e1f23 round=1 records=301 revision=977". The last word may be missing.
 //
 // Thread-safe.
 

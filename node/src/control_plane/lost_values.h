@@ -1,5 +1,5 @@
-// Active grains may have values in memory that their store has lost. Once that loss is accepted, LostValues
-// ends all activations of the node, so that no grain answers with a value that its next save cannot keep.
+// Active grains may have values in memory that their store has lost. When a loss shows, and again when it is
+// accepted, LostValues ends all activations of the node, so that no grain answers with a value that its store lacks.
 //
 // Thread-safe.
 

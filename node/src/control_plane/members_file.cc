@@ -1,6 +1,8 @@
 #include "control_plane/members_file.h"
 
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 #include <vector>
 
 #include <absl/strings/str_split.h>
@@ -25,8 +27,14 @@ StatusOr<std::unique_ptr<MembersFile>> MembersFile::Open(const std::string& fold
   std::string path = folder + "/" + option + "." + cluster::EscapeKeyToken(node.cluster_id);
   if (!node.datacenter.empty()) path += "." + cluster::EscapeKeyToken(node.datacenter);
   path += ".members";
-  std::vector<std::string> addresses =
-      absl::StrSplit(ReadSmallFile(path).value_or(""), '\n', absl::SkipEmpty());
+  std::error_code ignored;
+  const StatusOr<std::string> text =
+      std::filesystem::exists(path, ignored) ? ReadSmallFile(path) : std::string();
+  if (!text.ok()) {
+    return Status(text.status().code(),
+                  OptionName("data") + ": " + std::string(text.status().message()));
+  }
+  std::vector<std::string> addresses = absl::StrSplit(*text, '\n', absl::SkipEmpty());
   addresses.resize(std::min(addresses.size(), kMembersKeptMax));
   if (const Status same = cluster::internal::CheckRunningMembers(node, addresses, global);
       !same.ok()) {

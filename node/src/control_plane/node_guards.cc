@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "options/environment.h"
-#include "options/origins.h"
 #include "quern/cluster/control_plane_limits.h"
+#include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/internal/store_guards.h"
 #include "quern/cluster/run_and_wait.h"
 
@@ -19,11 +19,6 @@ using cluster::internal::kOwnStore;
 using cluster::internal::kRegionStore;
 
 }  // namespace
-
-bool AcceptsLosses(const ClusterNodeOptions& options) {
-  return options.recover_control_plane &&
-         OriginOf(*FindSetting("recover_control_plane"), options) != "default";
-}
 
 NodeGuards::~NodeGuards() {
   for (const Guarded& guarded : guarded_) {
@@ -56,7 +51,8 @@ StatusOr<std::shared_ptr<cluster::StoreGuard>> NodeGuards::Start(cluster::Contro
   cluster::StoreGuardOptions options{.cluster = options_.cluster,
                                      .name = name,
                                      .accepts_losses = AcceptsLosses(options_),
-                                     .logger = &logger_};
+                                     .logger = &logger_,
+                                     .accepted_losses = options_.accept_loss};
   options.audit_every =
       std::clamp<Duration>(options_.lease / 4, cluster::kCensusLag, options.audit_every);
   if (const std::string pinned = PinnedId(name); !pinned.empty()) {
@@ -66,6 +62,7 @@ StatusOr<std::shared_ptr<cluster::StoreGuard>> NodeGuards::Start(cluster::Contro
           OptionName(name + "_id") +
           ": write the 16 hexadecimal digits that a node logs when it has verified the store");
     }
+    if (Status same = CheckPinnedId(plane, name, *id); !same.ok()) return same;
     options.pinned_id = *id;
   }
   Guarded guarded{&thread, nullptr, nullptr};
@@ -79,9 +76,23 @@ StatusOr<std::shared_ptr<cluster::StoreGuard>> NodeGuards::Start(cluster::Contro
     options.known = guarded.file->found();
     options.on_census = std::bind_front(&CensusFile::Keep, guarded.file.get());
   }
-  options.on_acceptance = [this] { lost_values_.Drop(); };
+  options.on_loss = options.on_acceptance = [this] { lost_values_.Drop(); };
   guarded.guard = cluster::StoreGuard::Start(plane, thread, std::move(options));
   return guarded_.emplace_back(std::move(guarded)).guard;
+}
+
+// The guard would note a loss in that store, so one mistyped id would stop all its nodes. If the store does not
+// answer now, the guard still compares the ids before any grain is served.
+Status NodeGuards::CheckPinnedId(cluster::ControlPlane& plane, const std::string& name,
+                                 uint64_t id) const {
+  const Duration timeout = options_.join_timeout;
+  const StatusOr<uint64_t> other = BlockFor<uint64_t>(timeout, [&](auto done) {
+    cluster::FindOtherCensusId(plane, options_.cluster, id, timeout, done);
+  });
+  if (other.value_or(0) == 0) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      OptionName(name + "_id") + ": the store has the id " + cluster::CensusIdText(*other) +
+      ", not " + cluster::CensusIdText(id) + ": correct this setting or " + OptionName(name));
 }
 
 std::string NodeGuards::PinnedId(const std::string& name) const {
@@ -90,6 +101,10 @@ std::string NodeGuards::PinnedId(const std::string& name) const {
 }
 
 Status NodeGuards::Attach(System& system) {
+  if (options_.silent_members_are_gone) {
+    logger_.Log(LogLevel::kWarn, OptionName("silent_members_are_gone") + " has no effect",
+                {{"advice", "Set QUERN_GONE_MEMBERS to the ids that a waiting node logs."}});
+  }
   for (const std::string name : {kOwnStore, kGlobalStore, kRegionStore}) {
     const auto is_it = [&](const Guarded& guarded) { return guarded.guard->name() == name; };
     if (const auto found = std::ranges::find_if(guarded_, is_it); found != guarded_.end()) {

@@ -18,9 +18,10 @@
 
 namespace quern::internal {
 
-// Returns true if an operator has decided that lost state is accepted. A program that leaves the default,
-// or repeats it, has made no decision.
-bool AcceptsLosses(const ClusterNodeOptions& options);
+// Returns true if an operator has decided that each loss of state is accepted. consent.h is for single ones.
+inline bool AcceptsLosses(const ClusterNodeOptions& options) {
+  return options.serve_after_any_loss;
+}
 
 class NodeGuards {
  public:
@@ -33,7 +34,8 @@ class NodeGuards {
   NodeGuards& operator=(const NodeGuards&) = delete;
 
   // Start the guard of the cluster's own plane, or of the global one or the region's. They fail as CensusFile::Open().
-  //   INVALID_ARGUMENT  The pinned id is malformed.
+  //   INVALID_ARGUMENT     The pinned id is malformed.
+  //   FAILED_PRECONDITION  The store has another one.
   StatusOr<std::shared_ptr<cluster::StoreGuard>> GuardOwn(cluster::ControlPlane& plane,
                                                           remoting::AsioIo& thread);
   StatusOr<std::shared_ptr<cluster::StoreGuard>> GuardGlobal(cluster::ControlPlane& plane,
@@ -55,6 +57,7 @@ class NodeGuards {
                                                        remoting::AsioIo& thread,
                                                        const std::string& name,
                                                        const std::string& place);
+  Status CheckPinnedId(cluster::ControlPlane& plane, const std::string& name, uint64_t id) const;
   std::string PinnedId(const std::string& name) const;
 
   const ClusterNodeOptions& options_;

@@ -96,7 +96,7 @@ void MembershipKeeper::Recover(std::function<void()> done, std::function<void()>
                                     .clock = node.clock,
                                     .random = node.random,
                                     .logger = &logger_,
-                                    .silent_members_are_gone = silent_are_gone_});
+                                    .gone_members = node.gone_members});
   recovery_->Start([this, done = std::move(done)](cluster::StoreIdentity store) {
     recovered_store_ = store;
     thread_->Post(done);
@@ -108,7 +108,6 @@ Status MembershipKeeper::Start(Duration timeout) {
   datacenter::NodeOptions options = options_.node;
   options.cluster.join_timeout = timeout;
   options.cluster.store = recovered_store_;
-  options.cluster.silent_members_are_gone = silent_are_gone_;
   options.cluster.streams = wire_.shared_streams();
   options.cluster.on_evicted = [this](const Status& why) {
     thread_->Post([this, why] { OnEvicted(why); });
@@ -144,7 +143,6 @@ Status MembershipKeeper::Start(Duration timeout) {
   }
   OnView(node.view());
   node.ObserveViews([this](const cluster::ViewInfo& view) { OnView(view); });
-  silent_are_gone_ = false;
   joined_at_ = options_.node.cluster.clock->Now();
   return absl::OkStatus();
 }

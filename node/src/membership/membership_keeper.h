@@ -149,8 +149,6 @@ class MembershipKeeper {
   cluster::StoreIdentity recovered_store_;
   std::unique_ptr<cluster::StoreRecovery> recovery_;
   Time joined_at_;
-  // The operator's word holds for the start of the process, and not for a later join.
-  bool silent_are_gone_ = options_.node.cluster.silent_members_are_gone;
   int64_t rejoins_ = 0;  // attempts since the node was last a member for long
 
   const std::unique_ptr<remoting::AsioIo> thread_;  // last: it uses all members above

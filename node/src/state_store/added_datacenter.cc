@@ -10,6 +10,7 @@
 #include <absl/strings/str_split.h>
 
 #include "control_plane/census_file.h"
+#include "control_plane/consent.h"
 #include "homes/home_check.h"
 #include "homes/home_check_limits.h"
 #include "options/environment.h"
@@ -306,10 +307,8 @@ Status AddedDatacenter::Confirm() const {
                                   std::string(hidden.status().message()));
   }
   if (hidden->empty()) return absl::OkStatus();
-  const std::string id = cluster::CensusIdText(StableHash(GrainId(options.datacenter, *hidden), 0));
-  if (AcceptsNewHomes(options, id)) return absl::OkStatus();
-  return absl::FailedPreconditionError(OptionName("datacenter") + ": " + *hidden +
-                                       ", set QUERN_ACCEPT_NEW_HOMES=" + id);
+  return RefuseUnlessAccepted(options, OptionName("datacenter") + ": " + *hidden,
+                              {options.datacenter, *hidden});
 }
 
 }  // namespace quern::internal

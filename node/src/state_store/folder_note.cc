@@ -5,6 +5,7 @@
 
 #include <absl/strings/ascii.h>
 
+#include "control_plane/consent.h"
 #include "control_plane/replace_file.h"
 #include "options/text_file.h"
 
@@ -22,22 +23,28 @@ Status FolderNote::Confirm(absl::FunctionRef<StatusOr<bool>()> is_newly_restored
   const std::string last(absl::StripAsciiWhitespace(*text));
   const bool uses_file = choice.database_name.empty();
   if (uses_file == (last == kStateFileName)) return absl::OkStatus();
-  const StatusOr<bool> is_meant = choice.accepts_loss ? true : is_newly_restored();
+  const StatusOr<bool> is_meant = is_newly_restored();
   if (!is_meant.ok()) return is_meant.status();
-  if (*is_meant) {
-    Write();
-    return absl::OkStatus();
-  }
+  Status status = *is_meant ? absl::OkStatus() : RefuseChangeFrom(last);
+  if (status.ok()) Write();
+  return status;
+}
+
+// The time of the note tells this change from an earlier one between the same stores.
+Status FolderNote::RefuseChangeFrom(const std::string& last) const {
+  std::error_code ignored;
+  const auto noted_at = std::filesystem::last_write_time(path, ignored).time_since_epoch().count();
   const std::string folder = std::filesystem::path(path).parent_path();
-  return absl::FailedPreconditionError(
-      choice.option +
-      (uses_file ? " is missing: this cluster keeps the state of its grains in " + last +
-                       ". Set it, or run: " + choice.migrate +
-                       " --replace --from DATABASE_URL --to " + folder
-                 : ": the grains have newer state in " + choice.own_store +
-                       ". Remove the setting, or run: " + choice.migrate + " --replace --from " +
-                       folder + " --to DATABASE_URL") +
-      "; to start without that state, set QUERN_RECOVER_CONTROL_PLANE=yes once");
+  const std::string problem = choice.database_name.empty()
+                                  ? " is missing: this cluster keeps the state of its grains in " +
+                                        last + ". Set it, or run: " + choice.migrate +
+                                        " --replace --from DATABASE_URL --to " + folder
+                                  : ": the grains have newer state in " + choice.own_store +
+                                        ". Remove the setting, or run: " + choice.migrate +
+                                        " --replace --from " + folder + " --to DATABASE_URL";
+  return RefuseUnlessAccepted(choice.options,
+                              choice.option + problem + "; to start without that state",
+                              {last, choice.database_name, std::to_string(noted_at)});
 }
 
 void FolderNote::Write() const {

@@ -20,6 +20,9 @@ struct FolderNote {
   // Notes the choice. A failure is logged.
   void Write() const;
 
+  // Returns that refusal, or OK if an operator has accepted it. `last` is what the file says.
+  Status RefuseChangeFrom(const std::string& last) const;
+
   std::string path;  // empty: there is no such file, and both functions do nothing
   StoreChoice choice;
   Logger& logger;

@@ -25,21 +25,23 @@ class GuardedStore : public StateStore {
 
   void Claim(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done) override {
     if (id.kind == kStoreKind) return store_.Claim(id, epoch, timeout, std::move(done));
-    if (!replaces_lost_records_) done = UnlessLost(timeout, std::move(done));
-    if (!guard_->audit().HasUncheckedWrite(id))
-      return store_.Claim(id, epoch, timeout, std::move(done));
+    if (MayWrite(id).ok()) return ClaimAndVerify(id, epoch, timeout, std::move(done));
+    // An audit also notices that another node has accepted the loss.
     const Time deadline = TimeAfter(SystemClock().Now(), timeout);
-    guard_->Flush(timeout, [&store = store_, id, epoch, deadline, done](const Status& checked) {
-      checked.ok() ? store.Claim(id, epoch, Until(deadline), done) : done(checked);
+    guard_->Verify(timeout, [this, id, epoch, deadline, done](const Status& verdict) {
+      if (!verdict.ok()) return done(Refusal("claim", id, verdict));
+      ClaimAndVerify(id, epoch, Until(deadline), done);
     });
   }
   void Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
             Saved done) override {
+    if (Status lost = MayWrite(claim.id); !lost.ok()) return done(Refusal("save", claim.id, lost));
     if (FirstSaves* const first = guard_->first_saves())
       done = first->Confirming(claim.id, timeout, std::move(done));
     store_.Save(claim, std::move(snapshot), timeout, Noted(claim, std::move(done)));
   }
   void Clear(const StateClaim& claim, Duration timeout, Saved done) override {
+    if (Status lost = MayWrite(claim.id); !lost.ok()) return done(Refusal("clear", claim.id, lost));
     if (FirstSaves* const first = guard_->first_saves()) first->Note(claim.id, /*is_empty=*/true);
     store_.Clear(claim, timeout, Noted(claim, std::move(done)));
   }
@@ -47,6 +49,8 @@ class GuardedStore : public StateStore {
     return store_.CommitScopeOf(claim);
   }
   void SaveAll(std::vector<StateWrite> writes, Duration timeout, SavedAll done) override {
+    if (Status lost = writes.empty() ? Status() : MayWrite(writes.front().claim.id); !lost.ok())
+      return done(std::move(lost));
     if (FirstSaves* const first = guard_->first_saves())
       done = first->Confirming(writes, timeout, std::move(done));
     const uint64_t revision = writes.empty() ? 0 : writes.front().claim.revision;
@@ -82,16 +86,35 @@ class GuardedStore : public StateStore {
     return std::max(deadline - SystemClock().Now(), Duration(1));
   }
 
+  static Status Refusal(const char* verb, const GrainId& id, const Status& why) {
+    return Reworded(why, verb + (" " + id.ToString()) + ": " + std::string(why.message()));
+  }
+
+  Status MayWrite(const GrainId& id) const {
+    const bool is_lost = guard_->finding() == cluster::StoreGuard::Finding::kLost;
+    if (!is_lost || replaces_lost_records_ || id.kind == kStoreKind) return absl::OkStatus();
+    return guard_->LastVerdict();
+  }
+
+  void ClaimAndVerify(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done) const {
+    if (!replaces_lost_records_) done = UnlessLost(timeout, std::move(done));
+    if (!guard_->audit().HasUncheckedWrite(id))
+      return store_.Claim(id, epoch, timeout, std::move(done));
+    const Time deadline = TimeAfter(SystemClock().Now(), timeout);
+    guard_->Flush(timeout, [&store = store_, id, epoch, deadline, done](const Status& checked) {
+      checked.ok() ? store.Claim(id, epoch, Until(deadline), done) : done(checked);
+    });
+  }
+
+  // A state that exists may be an old one, so it needs the audit as a missing one does.
   Claimed UnlessLost(Duration timeout, Claimed done) const {
     return [guard = guard_, began = SystemClock().Now(), timeout,
             done = std::move(done)](StatusOr<ClaimedState> state) {
       if (FirstSaves* const first = state.ok() ? guard->first_saves() : nullptr)
         first->Note(state->claim.id, !state->exists);
-      if (!state.ok() || state->exists || guard->Vouches(began)) return done(std::move(state));
+      if (!state.ok() || guard->Vouches(began)) return done(std::move(state));
       guard->Verify(Until(TimeAfter(began, timeout)), [state, done](const Status& verdict) {
-        if (verdict.ok()) return done(state);
-        done(Reworded(verdict, "claim " + state->claim.id.ToString() +
-                                   ": the grain has no state: " + std::string(verdict.message())));
+        verdict.ok() ? done(state) : done(Refusal("claim", state->claim.id, verdict));
       });
     };
   }

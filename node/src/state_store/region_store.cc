@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "control_plane/consent.h"
 #include "control_plane/region_notes.h"
 #include "options/environment.h"
 #include "quern/cluster/control_plane_state_catalog.h"
@@ -68,11 +69,12 @@ Status RegionStore::Compare(cluster::ControlPlane& global, bool accepts_loss) {
                                         options_.datacenter + ",.. --to STORE"
                                   : "the store of the region " + before + ". Set it and " +
                                         OptionName("region") + " as before";
-  return absl::FailedPreconditionError(
+  return RefuseUnlessAccepted(
+      options_,
       OptionName("region_state_store") + ": the global grains of " + options_.datacenter +
-      " have their state in " + way_out +
-      " (docs/operate/regions.md); to start without that state, stop all nodes and set "
-      "QUERN_RECOVER_CONTROL_PLANE=yes once");
+          " have their state in " + way_out +
+          " (docs/operate/regions.md); to start without that state once all nodes have stopped",
+      {options_.cluster, options_.datacenter, before, region});
 }
 
 StatusOr<bool> RegionStore::HasRun(cluster::ControlPlane& global) const {

@@ -30,7 +30,7 @@ class RegionStore {
   RegionStore& operator=(const RegionStore&) = delete;
 
   // Compares the setting with the notes in `global`, and connects with `source_options` if it names NATS.
-  //   FAILED_PRECONDITION  The home has its state in another store, and `accepts_loss` is not set.
+  //   FAILED_PRECONDITION  The home has its state in another store, and that loss is not accepted.
   Status Open(cluster::ControlPlane& global, const ControlPlaneSource::Options& source_options,
               bool accepts_loss);
 

@@ -28,7 +28,21 @@ constexpr Duration kAuditTimeoutMin = std::chrono::seconds(5);
 constexpr Duration kAuditTimeoutMax = std::chrono::seconds(30);
 constexpr Duration kLastAuditTime = std::chrono::seconds(1);
 
+constexpr char kWaysOutOfARejection[] =
+    "let it keep records of the kind quern.store, or set QUERN_ALLOW_UNAUDITED_STORE=yes "
+    "(docs/use/state-stores.md)";
+
 Status GuardStopped() { return absl::CancelledError("the store was closed"); }
+
+bool MayPassByItself(const Status& why) {
+  return absl::IsUnavailable(why) || absl::IsDeadlineExceeded(why) || absl::IsCancelled(why) ||
+         absl::IsResourceExhausted(why);
+}
+
+Status CannotCheck(const std::string& why) {
+  return WithReason(absl::UnavailableError(cluster::internal::kCannotCheckForLoss + why),
+                    Reason::kStorageUnavailable);
+}
 
 cluster::StoreGuard::Accepted WithoutText(cluster::StoreGuard::Done done) {
   return [done = std::move(done)](const StatusOr<std::string>& end) { done(end.status()); };
@@ -80,6 +94,9 @@ void SeparateGuard::Verify(Duration timeout, Done done) {
 void SeparateGuard::AcceptLoss(Duration timeout, Accepted done) {
   Wait(Wish::kAccept, timeout, std::move(done));
 }
+void SeparateGuard::AcceptLossById(std::string id, Duration timeout, Accepted done) {
+  Wait(Wish::kAcceptById, timeout, std::move(done), std::move(id));
+}
 void SeparateGuard::AcceptRestore(Duration timeout, Done done) {
   Wait(Wish::kAccept, timeout, WithoutText(std::move(done)));
 }
@@ -102,6 +119,13 @@ cluster::StoreHealth SeparateGuard::health() const {
   return {.loss = loss_};
 }
 
+Status SeparateGuard::LastVerdict() const {
+  if (finding() == Finding::kIntact) return absl::OkStatus();
+  const absl::MutexLock lock(&mutex_);
+  if (!loss_.empty()) return cluster::internal::LossRefusal(loss_);
+  return finding() == Finding::kIntact ? absl::OkStatus() : CannotCheck("no audit has passed yet");
+}
+
 bool SeparateGuard::Vouches(Time claim_began) {
   if (is_unguarded_) return true;
   if (stop_by_.load() != kNever) return false;
@@ -122,13 +146,14 @@ void SeparateGuard::Raise(std::atomic<bool>& flag) {
   if (!flag && !flag.exchange(true)) wake_.Signal();
 }
 
-void SeparateGuard::Wait(Wish wish, Duration timeout, Accepted done) {
+void SeparateGuard::Wait(Wish wish, Duration timeout, Accepted done, std::string loss_id) {
   absl::ReleasableMutexLock lock(&mutex_);
   if (stop_by_.load() != kNever) {
     lock.Release();
     return done(GuardStopped());
   }
-  waiters_.push_back({wish, TimeAfter(SystemClock().Now(), timeout), std::move(done)});
+  waiters_.push_back(
+      {wish, TimeAfter(SystemClock().Now(), timeout), std::move(done), std::move(loss_id)});
   wake_.Signal();
 }
 
@@ -165,7 +190,7 @@ Time SeparateGuard::NextAudit() const {
     const absl::MutexLock lock(&mutex_);
     if (!waiters_.empty()) return has_loss ? began_at_ + kBusyAuditPauseWithoutProbe : began_at_;
   }
-  if (is_unguarded_) return TimeAfter(ended_at_, options_.audit_every);
+  if (is_rejected_) return TimeAfter(ended_at_, options_.audit_every);
   const bool is_busy = has_written_ || is_wanted_ || !last_error_.ok();
   if (has_loss || !is_shared_)
     return has_loss || is_busy ? ended_at_ + kWatchfulAuditPause : kNever;
@@ -182,7 +207,10 @@ Status SeparateGuard::Audit() {
   is_wanted_ = false;
   const std::optional<uint64_t> connections = Connections();
   const StoreAudit::Request request = NextRequest(connections);
-  const StatusOr<std::string> accepted = audit_.Run(request);
+  StatusOr<std::string> accepted = audit_.Run(request);
+  const bool is_leased = options_.lease == nullptr || options_.lease->is_held();
+  if (accepted.ok() && !is_leased && !options_.may_be_unaudited)
+    accepted = absl::UnavailableError("it has not taken the record of this cluster yet");
   ended_at_ = SystemClock().Now();
   last_error_ = accepted.status();
   if (!accepted.ok()) {
@@ -211,6 +239,7 @@ StoreAudit::Request SeparateGuard::NextRequest(std::optional<uint64_t> connectio
     witnessed_ = std::move(news);
   StoreAudit::Request request{.witnessed = witnessed_,
                               .accepts_loss = options_.accepts_losses,
+                              .accepted_ids = options_.accepted_losses,
                               .timeout = kAuditTimeoutMin};
   const absl::MutexLock lock(&mutex_);
   request.reads_identity =
@@ -218,7 +247,9 @@ StoreAudit::Request SeparateGuard::NextRequest(std::optional<uint64_t> connectio
   for (Waiter& waiter : waiters_) {
     waiter.is_served = true;
     request.timeout = std::clamp(waiter.deadline - began_at_, request.timeout, kAuditTimeoutMax);
-    if (waiter.wish == Wish::kAccept) request.accepts_loss = request.reads_identity = true;
+    if (waiter.wish == Wish::kAccept) request.accepts_loss = true;
+    if (waiter.wish == Wish::kAcceptById) request.accepted_ids.push_back(waiter.loss_id);
+    if (waiter.wish >= Wish::kAcceptById) request.reads_identity = true;
   }
   return request;
 }
@@ -230,9 +261,11 @@ void SeparateGuard::OnAudited(const std::string& accepted, std::optional<uint64_
   const std::string before = std::exchange(loss_, loss);
   vouches_until_ = loss.empty() ? until : Time::min();
   audited_connections_ = connections;
+  set_finding(loss.empty() ? Finding::kIntact : Finding::kLost);
   lock.Release();
-  is_unguarded_ = false;
+  is_unguarded_ = is_rejected_ = false;
   cluster::internal::LogLoss(options_.logger, name(), {before, loss, accepted});
+  if (before.empty() && !loss.empty()) options_.lost_values.Drop();
   const bool has_risk = audit_.has_only_async_standbys();
   if (!has_only_async_standbys_.exchange(has_risk) && has_risk) {
     options_.logger.Log(LogLevel::kWarn,
@@ -245,17 +278,31 @@ void SeparateGuard::OnAudited(const std::string& accepted, std::optional<uint64_
   }
 }
 
-// A store that has never taken the records of an audit serves its grains without one.
+// A file that only this process has open stays as it was audited.
 void SeparateGuard::OnFailed(const Status& why) {
   const bool is_known = audit_.mark().id != 0 || !witnessed_.empty();
-  if (is_known || !options_.is_programs || absl::IsAborted(why)) return NoteVanished(0);
-  if (!is_unguarded_.exchange(true)) {
-    options_.logger.Log(LogLevel::kWarn,
-                        "the state store cannot be audited, so a loss would not be noticed",
-                        {{"store", name()}, {"why", why}});
+  const bool may_reject = !is_known && options_.is_programs && !absl::IsAborted(why);
+  if (may_reject && (options_.may_be_unaudited || !MayPassByItself(why))) return OnRejected(why);
+  is_rejected_ = false;
+  if (is_shared_) NoteVanished(0);
+}
+
+// Each later call causes another audit, so the store serves as soon as it takes the records.
+void SeparateGuard::OnRejected(const Status& why) {
+  const bool serves = options_.may_be_unaudited;
+  is_unguarded_ = serves;
+  if (serves) set_finding(Finding::kIntact);
+  if (!std::exchange(is_rejected_, true)) {
+    options_.logger.Log(
+        serves ? LogLevel::kWarn : LogLevel::kError,
+        std::string("the state store cannot be audited, so ") +
+            (serves ? "a loss would not be noticed" : "its grains answer UNAVAILABLE"),
+        {{"store", name()}, {"why", why}});
   }
+  const Status refusal = CannotCheck("it rejects the records of the audit (" +
+                                     std::string(why.message()) + "): " + kWaysOutOfARejection);
   for (const Waiter& waiter : TakeWaiters([](const Waiter&) { return true; }))
-    waiter.done(std::string());
+    serves ? waiter.done(std::string()) : waiter.done(refusal);
 }
 
 bool SeparateGuard::KeepsWaiting() {
@@ -263,14 +310,13 @@ bool SeparateGuard::KeepsWaiting() {
   for (const Waiter& waiter :
        TakeWaiters([now](const Waiter& one) { return one.deadline <= now; })) {
     const std::string why =
-        cluster::internal::kCannotCheckForLoss +
-        (last_error_.ok() ? "it has not answered" : std::string(last_error_.message()));
-    if (waiter.wish == Wish::kAccept) {
-      waiter.done(absl::DeadlineExceededError(why));
+        last_error_.ok() ? "it has not answered" : std::string(last_error_.message());
+    if (waiter.wish >= Wish::kAcceptById) {
+      waiter.done(absl::DeadlineExceededError(cluster::internal::kCannotCheckForLoss + why));
     } else if (waiter.wish == Wish::kVerify && !audit_.loss().empty()) {
       waiter.done(cluster::internal::LossRefusal(audit_.loss()));
     } else {
-      waiter.done(WithReason(absl::UnavailableError(why), Reason::kStorageUnavailable));
+      waiter.done(CannotCheck(why));
     }
   }
   return now < stop_by_.load();

@@ -25,6 +25,7 @@
 #include "quern/runtime/internal/store_audit.h"
 #include "quern/runtime/internal/store_probe.h"
 #include "state_store/first_saves.h"
+#include "state_store/store_lease.h"
 #include "state_store/store_witnesses.h"
 
 namespace quern::internal {
@@ -37,7 +38,10 @@ class SeparateGuard final : public cluster::StoreGuard {
     std::string name;
     // A store of the program's own may be unavailable at the start, or refuse the records of the audit.
     bool is_programs = false;
+    const StoreLease* lease = nullptr;  // of such a store; no audit passes until it is held
+    bool may_be_unaudited = false;      // such a store serves until its first audit has passed
     bool accepts_losses = false;
+    std::vector<std::string> accepted_losses = {};
     Duration audit_every;  // while the node is idle
     LostValues& lost_values;
     Logger& logger;
@@ -58,6 +62,7 @@ class SeparateGuard final : public cluster::StoreGuard {
 
   void Verify(Duration timeout, Done done) override;
   void AcceptLoss(Duration timeout, Accepted done) override;
+  void AcceptLossById(std::string id, Duration timeout, Accepted done) override;
   void AcceptRestore(Duration timeout, Done done) override;
   void Flush(Duration timeout, Done done) override;
   void NoteWrite(cluster::CasOutcome outcome, bool creates) override;
@@ -66,6 +71,9 @@ class SeparateGuard final : public cluster::StoreGuard {
   // The failure of a database is reported by its lease.
   cluster::StoreHealth health() const override;
 
+  // Returns what Verify() would, as far as the audits so far show.
+  Status LastVerdict() const;
+  StateStore& store() const { return options_.store; }
   // Returns true if the answer to a claim that began at that time needs no Verify().
   bool Vouches(Time claim_began);
   // Only its thread-safe methods may be called.
@@ -77,16 +85,17 @@ class SeparateGuard final : public cluster::StoreGuard {
   bool has_only_async_standbys() const { return has_only_async_standbys_; }
 
  private:
-  enum class Wish : uint8_t { kVerify, kFlush, kAccept };
+  enum class Wish : uint8_t { kVerify, kFlush, kAcceptById, kAccept };
 
   struct Waiter {
     Wish wish = Wish::kVerify;
     Time deadline;
     Accepted done;
-    bool is_served = false;  // an audit has begun after it
+    std::string loss_id = {};  // for kAcceptById
+    bool is_served = false;    // an audit has begun after it
   };
 
-  void Wait(Wish wish, Duration timeout, Accepted done);
+  void Wait(Wish wish, Duration timeout, Accepted done, std::string loss_id = {});
   std::vector<Waiter> TakeWaiters(absl::FunctionRef<bool(const Waiter&)> is_taken);
   void Raise(std::atomic<bool>& flag);
   std::optional<uint64_t> Connections() const;
@@ -97,6 +106,7 @@ class SeparateGuard final : public cluster::StoreGuard {
   StoreAudit::Request NextRequest(std::optional<uint64_t> connections);
   void OnAudited(const std::string& accepted, std::optional<uint64_t> connections);
   void OnFailed(const Status& why);
+  void OnRejected(const Status& why);
   // Fails the waiters whose time is over. Returns false if Stop() waits no longer.
   bool KeepsWaiting();
 
@@ -129,6 +139,7 @@ class SeparateGuard final : public cluster::StoreGuard {
   Time identity_due_ = Time::min();
   Time watches_until_ = Time::min();
   Status last_error_;
+  bool is_rejected_ = false;  // the last audit, by a store that has never passed one
 
   std::thread thread_;
 };

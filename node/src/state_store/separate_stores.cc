@@ -9,11 +9,13 @@
 #include "options/environment.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/runtime/internal/store_front.h"
+#include "quern/runtime/internal/table_guards.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/offload.h"
 #include "quern/runtime/system_service.h"
 #include "quern/support/url.h"
 #include "state_store/guarded_store.h"
+#include "state_store/used_folder.h"
 
 namespace quern::internal {
 namespace {
@@ -33,6 +35,11 @@ Status ConfirmControlPlane(const StoreChoice& choice, Duration timeout) {
   const Time deadline = TimeAfter(SystemClock().Now(), timeout);
   for (;; PauseThread(kRetryPause)) {
     Status confirmed = choice.ConfirmControlPlane();
+    if (confirmed.ok() && !choice.is_global) {
+      confirmed = CheckFolderShowsNoOtherState(choice.options, ChosenStore::kControlPlane, [&] {
+        return HasStates(choice.plane, choice.cluster, timeout);
+      });
+    }
     if (confirmed.ok() || absl::IsFailedPrecondition(confirmed)) return confirmed;
     if (SystemClock().Now() < deadline) continue;
     return absl::UnavailableError("the control plane " + choice.own_store +
@@ -113,17 +120,23 @@ std::string SeparateStores::PlaceOf(bool is_global) const {
          (is_global || options_.datacenter.empty() ? "" : "." + options_.datacenter);
 }
 
+// A refused start must not create the state file, which would then be taken for state.
+Status SeparateStores::ConfirmNoDatabase(const StoreChoice& choice) const {
+  if (choice.plane_is_durable) return ConfirmControlPlane(choice, options_.join_timeout);
+  if (choice.has_state_file || choice.is_global) return absl::OkStatus();
+  const auto is_not_so = []() -> StatusOr<bool> { return false; };
+  const Status noted = NoteFor(choice, /*is_global=*/false).Confirm(is_not_so);
+  return noted.ok() ? CheckFolderShowsNoOtherState(options_, ChosenStore::kStateFile, is_not_so)
+                    : noted;
+}
+
 Status SeparateStores::OpenFor(const Plane& plane, bool is_global) {
   StoreChoice choice = ChoiceFor(plane, is_global);
   const bool is_of_region = !choice.region.empty();
   const std::string& url = is_of_region ? options_.region_state_store
                            : is_global  ? options_.global_state_store
                                         : options_.state_store;
-  if (url.empty() && !plane.is_embedded) return ConfirmControlPlane(choice, options_.join_timeout);
-  // A refused start must not create the file, which would then be taken for state.
-  if (url.empty())
-    return choice.has_state_file ? Status()
-                                 : NoteFor(choice, is_global).Confirm([] { return false; });
+  if (url.empty()) return ConfirmNoDatabase(choice);
   StatusOr<StateDatabase> opened =
       StateDatabase::Open({url, PlaceOf(is_global), options_.join_timeout, &logger_});
   if (!opened.ok()) {
@@ -156,6 +169,11 @@ Status SeparateStores::OpenFor(const Plane& plane, bool is_global) {
   const auto confirm = [note, &database, guard](uint64_t store_id,
                                                 const PlaneEpochs::Sight& sight) {
     Status status = note.Confirm([&] { return (*guard)->IsNewlyRestored(); });
+    if (status.ok() && !note.choice.is_global && !note.choice.has_state_file) {
+      status = CheckFolderShowsNoOtherState(note.choice.options, ChosenStore::kDatabase, [&] {
+        return HasStates(*database.catalog, note.choice.options.join_timeout);
+      });
+    }
     if (status.ok()) status = (*guard)->NoticeRestore();
     if (status.ok()) status = note.choice.ConfirmDatabase(*database.catalog, store_id, sight);
     if (status.ok()) note.Write();
@@ -179,6 +197,7 @@ Status SeparateStores::AddStateFile(StateStore& store) {
 
 // Each kind has a lease of its own, so that clusters with different kinds may share a store.
 Status SeparateStores::AddProgramsStore(const std::string& kind, StateStore& store) {
+  const StoreLease* held = nullptr;
   if (store.seen_by_other_processes()) {
     const bool is_global = global_plane_.connection != nullptr;
     StoreLease::Options lease{.store = store,
@@ -190,13 +209,14 @@ Status SeparateStores::AddProgramsStore(const std::string& kind, StateStore& sto
       lease.key = kImpossibleKeyPrefix + (lease.key + "." + kind);
     }
     if (Status leased = AddLease(std::move(lease)); !leased.ok()) return leased;
+    held = leases_.back().get();
   } else if (!IsStateFile(store)) {
     return absl::OkStatus();
   }
   if (FrontOf(&store) != &store) return absl::OkStatus();
   const std::string name = kind.empty() ? cluster::internal::kOwnDatabase
                                         : std::string(cluster::internal::kKindStorePrefix) + kind;
-  const auto guard = NewGuard(store, name, /*is_programs=*/true);
+  const auto guard = NewGuard(store, name, /*is_programs=*/true, held);
   return guard.ok() ? AddGuard(store, *guard) : guard.status();
 }
 
@@ -212,7 +232,8 @@ StatusOr<StateStore*> SeparateStores::AdmitKindStore(const std::string& kind, St
 
 StatusOr<std::shared_ptr<SeparateGuard>> SeparateStores::NewGuard(StateStore& store,
                                                                   const std::string& name,
-                                                                  bool is_programs) const {
+                                                                  bool is_programs,
+                                                                  const StoreLease* lease) const {
   const bool is_of_region = name == cluster::internal::kRegionStore;
   const bool is_global = is_of_region || name == cluster::internal::kGlobalDatabase;
   const std::string region = is_of_region ? "." + cluster::EscapeKeyToken(options_.region) : "";
@@ -230,22 +251,31 @@ StatusOr<std::shared_ptr<SeparateGuard>> SeparateStores::NewGuard(StateStore& st
        .read_every = every,
        .logger = logger_});
   if (!witnesses.ok()) return witnesses.status();
-  return std::make_shared<SeparateGuard>(SeparateGuard::Options{.store = store,
-                                                                .name = name,
-                                                                .is_programs = is_programs,
-                                                                .accepts_losses = accepts_loss_,
-                                                                .audit_every = every,
-                                                                .lost_values = lost_values_,
-                                                                .logger = logger_},
-                                         *std::move(witnesses));
+  return std::make_shared<SeparateGuard>(
+      SeparateGuard::Options{.store = store,
+                             .name = name,
+                             .is_programs = is_programs,
+                             .lease = lease,
+                             .may_be_unaudited = options_.allow_unaudited_store,
+                             .accepts_losses = accepts_loss_,
+                             .accepted_losses = options_.accept_loss,
+                             .audit_every = every,
+                             .lost_values = lost_values_,
+                             .logger = logger_},
+      *std::move(witnesses));
 }
 
 Status SeparateStores::AddGuard(StateStore& store, const std::shared_ptr<SeparateGuard>& guard) {
   if (Status begun = guard->Begin(options_.join_timeout); !begun.ok()) return begun;
-  if (system_ != nullptr) system_->Service<cluster::internal::StoreGuards>().Add(guard);
+  if (system_ != nullptr) ShowGuard(guard);
   const absl::MutexLock lock(&mutex_);
   guarded_[&store] = {guard, GuardStore(store, guard)};
   return absl::OkStatus();
+}
+
+void SeparateStores::ShowGuard(const std::shared_ptr<SeparateGuard>& guard) const {
+  system_->Service<cluster::internal::StoreGuards>().Add(guard);
+  system_->Service<TableGuards>().Add(guard->store(), [guard] { return guard->LastVerdict(); });
 }
 
 StateStore* SeparateStores::FrontOf(StateStore* store) const {
@@ -286,7 +316,8 @@ StoreChoice SeparateStores::ChoiceFor(const Plane& plane, bool is_global) const 
   std::error_code ignored;
   const bool has_file = plane.is_embedded && !is_global && !options_.data.empty() &&
                         std::filesystem::exists(file, ignored);
-  return {.plane = *plane.connection,
+  return {.options = options_,
+          .plane = *plane.connection,
           .cluster = options_.cluster,
           .timeout = kCallTimeout,
           .option = OptionName(!region.empty() ? "region_state_store"
@@ -299,8 +330,6 @@ StoreChoice SeparateStores::ChoiceFor(const Plane& plane, bool is_global) const 
                                                                  : options_.control_plane),
           .has_state_file = has_file,
           .plane_is_durable = !plane.is_embedded,
-          .accepts_loss = accepts_loss_,
-          .members_are_gone = options_.silent_members_are_gone,
           .region = region,
           .is_global = is_global};
 }
@@ -329,7 +358,7 @@ Status SeparateStores::AddLease(StoreLease::Options options) {
 void SeparateStores::Attach(System& system) {
   system_ = &system;
   system.Service<Service>().Use(*this);
-  for (const auto& guard : Guards()) system.Service<cluster::internal::StoreGuards>().Add(guard);
+  for (const auto& guard : Guards()) ShowGuard(guard);
   for (const auto& lease : leases_) Renew(*lease);
   SetKindStoreHook(system, std::bind_front(&SeparateStores::AdmitKindStore, this));
 }

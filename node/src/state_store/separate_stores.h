@@ -41,8 +41,8 @@ class SeparateStores {
   SeparateStores(const SeparateStores&) = delete;
   SeparateStores& operator=(const SeparateStores&) = delete;
 
-  // Also refuses options that would hide state, with FAILED_PRECONDITION. `accepts_loss` is an operator's
-  // decision to start without it. Blocks the thread.
+  // Also refuses options that would hide state, with FAILED_PRECONDITION. `accepts_loss` makes the guards
+  // accept each loss. Blocks the thread.
   Status Open(const Plane& own, const Plane& global, bool accepts_loss);
 
   // Guards the store of an embedded control plane, if that is a file. Blocks the thread.
@@ -74,6 +74,7 @@ class SeparateStores {
   };
 
   Status OpenFor(const Plane& plane, bool is_global);
+  Status ConfirmNoDatabase(const StoreChoice& choice) const;
   Status LeaseRegionOnNats(const Plane& global);
   std::string PlaceOf(bool is_global) const;
   StoreChoice ChoiceFor(const Plane& plane, bool is_global) const;
@@ -86,8 +87,10 @@ class SeparateStores {
   Status AddProgramsStore(const std::string& kind, StateStore& store);
   StatusOr<StateStore*> AdmitKindStore(const std::string& kind, StateStore& store);
   StatusOr<std::shared_ptr<SeparateGuard>> NewGuard(StateStore& store, const std::string& name,
-                                                    bool is_programs) const;
+                                                    bool is_programs,
+                                                    const StoreLease* lease = nullptr) const;
   Status AddGuard(StateStore& store, const std::shared_ptr<SeparateGuard>& guard);
+  void ShowGuard(const std::shared_ptr<SeparateGuard>& guard) const;
   std::vector<std::shared_ptr<SeparateGuard>> Guards() const;
   void StopGuards() const;
 

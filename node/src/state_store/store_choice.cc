@@ -1,7 +1,12 @@
 #include "state_store/store_choice.h"
 
+#include <algorithm>
+#include <chrono>
 #include <vector>
 
+#include <absl/functional/function_ref.h>
+
+#include "control_plane/consent.h"
 #include "control_plane/region_notes.h"
 #include "quern/cluster/control_plane_state_catalog.h"
 #include "quern/cluster/internal/blocking_calls.h"
@@ -23,8 +28,14 @@ namespace {
 // With more records, a control plane is taken to have states, without a look at them.
 constexpr uint64_t kRecordsListedMax = 10'000;
 
-constexpr char kOrStartEmpty[] =
-    "; to start without that state, set QUERN_RECOVER_CONTROL_PLANE=yes once";
+constexpr char kOrStartEmpty[] = "; to start without that state";
+constexpr char kOthersMayRun[] =
+    ": other nodes may still run with another state store. Stop all of them; if none runs";
+
+// Each change of the store writes the note, so no later one has this revision. `store_id` is that of the new store.
+Occasion ChangeOfStore(const cluster::Record& note, uint64_t store_id) {
+  return {note.key, note.value, std::to_string(note.revision), std::to_string(store_id)};
+}
 
 StateStoreNote NoteIn(const cluster::Record& record) {
   StateStoreNote note;
@@ -34,28 +45,32 @@ StateStoreNote NoteIn(const cluster::Record& record) {
 }
 
 // Returns OK if the cluster has no state outside the database, or if an operator has dealt with that.
-Status CheckNothingIsHidden(const StoreChoice& choice, const cluster::Record& note) {
-  if (choice.accepts_loss) return absl::OkStatus();
+Status CheckNothingIsHidden(const StoreChoice& choice, const cluster::Record& note,
+                            const Occasion& change) {
   if (note.revision != 0) {
-    return absl::FailedPreconditionError(
+    return RefuseUnlessAccepted(
+        choice.options,
         choice.option + ": " + choice.database_name +
-        " is empty, or not the store that this cluster has used (" + NoteIn(note).name +
-        "). Correct the setting, restore a backup, or run: " + choice.migrate +
-        " --from FORMER_URL --to NEW_URL" + kOrStartEmpty);
+            " is empty, or not the store that this cluster has used (" + NoteIn(note).name +
+            "). Correct the setting, restore a backup, or run: " + choice.migrate +
+            " --from FORMER_URL --to NEW_URL" + kOrStartEmpty,
+        change);
   }
   if (!choice.region.empty()) return absl::OkStatus();
   const StatusOr<bool> has_states =
       choice.has_state_file ? true : HasStates(choice.plane, choice.cluster, choice.timeout);
   if (!has_states.ok() || !*has_states) return has_states.status();
-  return absl::FailedPreconditionError(
+  return RefuseUnlessAccepted(
+      choice.options,
       choice.option + ": the grains have state in " + choice.own_store +
-      ", which this setting would hide. Stop all nodes, and run: " + choice.migrate + " --from " +
-      choice.own_store + " --to DATABASE_URL" + kOrStartEmpty);
+          ", which this setting would hide. Stop all nodes, and run: " + choice.migrate +
+          " --from " + choice.own_store + " --to DATABASE_URL" + kOrStartEmpty,
+      change);
 }
 
 // The nodes of a region never open the global database, so they cannot have another setting for it.
-Status CheckNoOtherUsers(const StoreChoice& choice, const cluster::Record& note,
-                         uint64_t identity) {
+Status CheckNoOtherUsers(const StoreChoice& choice, const cluster::Record& note, uint64_t identity,
+                         const Occasion& change) {
   if (choice.is_global && note.revision == 0) {
     const StatusOr<bool> is_unused =
         RegionNotes{choice.plane, choice.cluster, choice.timeout}.OnlyRegionsHaveRun(identity);
@@ -64,10 +79,28 @@ Status CheckNoOtherUsers(const StoreChoice& choice, const cluster::Record& note,
     if (!again.ok()) return again.status();
     if (again->revision != 0) return absl::AbortedError("another node has just noted its database");
   }
+  return RefuseUnlessGone(choice.options, choice.option + kOthersMayRun, change);
+}
+
+Status CheckRestoreIsComplete(const std::string& store, Time deadline,
+                              absl::FunctionRef<StatusOr<StoredState>(Duration)> find_note) {
+  constexpr Duration kReadTimeout = std::chrono::seconds(2);
+  constexpr Duration kReadPause = std::chrono::milliseconds(100);
+  StatusOr<StoredState> note = find_note(kReadTimeout);
+  // A slow store gets more time with each attempt.
+  for (int attempt = 2; !note.ok() && !absl::IsDataLoss(note.status()); ++attempt) {
+    const Duration left = deadline - SystemClock().Now();
+    if (left <= Duration::zero()) {
+      return absl::UnavailableError("cannot check whether a restore into " + store +
+                                    " is unfinished: " + std::string(note.status().message()));
+    }
+    PauseThread(kReadPause);
+    note = find_note(std::min(left, attempt * kReadTimeout));
+  }
+  if (!note.ok() || !note->exists) return note.status();
   return absl::FailedPreconditionError(
-      choice.option +
-      ": other nodes may still run with another state store. Stop all of them; if none "
-      "runs, set QUERN_SILENT_MEMBERS_ARE_GONE=yes for this start");
+      store + " is incomplete, because a restore of " + note->snapshot.data +
+      " has not finished: repeat that quern restore, quern migrate or import");
 }
 
 }  // namespace
@@ -83,16 +116,28 @@ StatusOr<bool> HasStates(cluster::ControlPlane& plane, const std::string& cluste
   return !states->empty();
 }
 
+StatusOr<bool> HasStates(StateCatalog& database, Duration timeout) {
+  bool has_states = false;
+  const Status read = database.ForEach("", timeout, [&](const StoredState& state) {
+    has_states = state.id.kind != kStoreKind;
+    return has_states ? absl::CancelledError("one is enough") : absl::OkStatus();
+  });
+  return has_states || read.ok() ? StatusOr<bool>(has_states) : read;
+}
+
 Status StoreChoice::ConfirmControlPlane() const {
   StatusOr<cluster::Record> note =
       ReadControl(plane, cluster::internal::StateStoreNoteKey(cluster), timeout);
   if (!note.ok() || note->revision == 0) return note.status();
-  if (accepts_loss && members_are_gone)
-    return WriteControl(plane, {note->key, "", note->revision}, timeout);
-  return absl::FailedPreconditionError(
+  const Occasion change = ChangeOfStore(*note, 0);
+  Status status = RefuseUnlessAccepted(
+      options,
       option + " is missing: this cluster keeps the state of its grains in " + NoteIn(*note).name +
-      ". Set it, or stop all nodes and run: " + migrate + " --replace --from DATABASE_URL --to " +
-      own_store + kOrStartEmpty + ", and QUERN_SILENT_MEMBERS_ARE_GONE=yes");
+          ". Set it, or stop all nodes and run: " + migrate +
+          " --replace --from DATABASE_URL --to " + own_store + kOrStartEmpty,
+      change);
+  if (status.ok()) status = RefuseUnlessGone(options, option + kOthersMayRun, change);
+  return status.ok() ? WriteControl(plane, {note->key, "", note->revision}, timeout) : status;
 }
 
 Status StoreChoice::ConfirmDatabase(StateCatalog& database, uint64_t store_id,
@@ -107,10 +152,13 @@ Status StoreChoice::ConfirmDatabase(StateCatalog& database, uint64_t store_id,
   if (!note.ok()) return note.status();
   const bool may_have_members = region.empty() ? sight.may_have_members : note->revision != 0;
   if (NoteIn(*note).store_id != store_id) {
-    if (Status safe = mark->exists ? Status() : CheckNothingIsHidden(*this, *note); !safe.ok())
+    const Occasion change = ChangeOfStore(*note, store_id);
+    if (Status safe = mark->exists ? Status() : CheckNothingIsHidden(*this, *note, change);
+        !safe.ok())
       return safe;
-    if (may_have_members && !members_are_gone) {
-      if (Status alone = CheckNoOtherUsers(*this, *note, sight.mark.id); !alone.ok()) return alone;
+    if (may_have_members) {
+      if (Status alone = CheckNoOtherUsers(*this, *note, sight.mark.id, change); !alone.ok())
+        return alone;
     }
     note->value.clear();
     Codec<StateStoreNote>::Encode({store_id, database_name}, &note->value);
@@ -127,20 +175,17 @@ Status StoreChoice::ConfirmDatabase(StateCatalog& database, uint64_t store_id,
   return cleared.status();
 }
 
-Status CheckRestoresAreComplete(const cluster::internal::StoredGrains& stores) {
-  constexpr Duration kTimeout = std::chrono::seconds(2);
+Status CheckRestoresAreComplete(const cluster::internal::StoredGrains& stores, Duration timeout) {
+  const Time deadline = TimeAfter(SystemClock().Now(), timeout);
   const GrainId id = cluster::internal::RestoreNoteId();
-  const auto check = [](const std::string& store, const StatusOr<StoredState>& note) {
-    if (!note.ok() || !note->exists) return absl::OkStatus();
-    return absl::FailedPreconditionError(
-        store + " is incomplete, because a restore of " + note->snapshot.data +
-        " has not finished: repeat that quern restore or quern migrate");
-  };
   Status status;
-  if (stores.has_own()) status = check("the state store", stores.FindOwn(id, kTimeout));
-  if (status.ok() && stores.has_global())
-    status = check("the global state store", stores.FindGlobal(id, kTimeout));
-  return status;
+  if (stores.has_own()) {
+    status = CheckRestoreIsComplete("the state store", deadline,
+                                    [&](Duration left) { return stores.FindOwn(id, left); });
+  }
+  if (!status.ok() || !stores.has_global()) return status;
+  return CheckRestoreIsComplete("the global state store", deadline,
+                                [&](Duration left) { return stores.FindGlobal(id, left); });
 }
 
 }  // namespace quern::internal

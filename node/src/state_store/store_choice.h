@@ -9,6 +9,7 @@
 
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/internal/stored_grains.h"
+#include "quern/cluster_node.h"
 #include "quern/datacenter/internal/plane_epochs.h"
 #include "quern/runtime/state_catalog.h"
 
@@ -24,6 +25,7 @@ struct StoreChoice {
   Status ConfirmDatabase(StateCatalog& database, uint64_t store_id,
                          const PlaneEpochs::Sight& sight) const;
 
+  const ClusterNodeOptions& options;  // for what an operator has accepted
   cluster::ControlPlane& plane;
   std::string cluster;
   Duration timeout;
@@ -33,8 +35,6 @@ struct StoreChoice {
   std::string own_store;        // the argument that names the store of the control plane
   bool has_state_file = false;  // `embedded` has kept state in SQLite
   bool plane_is_durable = true;
-  bool accepts_loss = false;  // an operator has said so
-  bool members_are_gone = false;
   std::string region = {};  // for the store of a region; RegionStore checks what that would hide
   bool is_global = false;
 };
@@ -43,9 +43,13 @@ struct StoreChoice {
 StatusOr<bool> HasStates(cluster::ControlPlane& plane, const std::string& cluster,
                          Duration timeout);
 
-// Returns FAILED_PRECONDITION if a restore into one of the stores has begun and not finished. A store that
-// does not answer passes, because the later steps of a start wait for it.
-Status CheckRestoresAreComplete(const cluster::internal::StoredGrains& stores);
+// Returns true if the database has states of grains.
+StatusOr<bool> HasStates(StateCatalog& database, Duration timeout);
+
+// Succeeds if both stores show that no restore or import into them is unfinished.
+//   FAILED_PRECONDITION  One is.
+//   UNAVAILABLE          A store has not answered for `timeout`.
+Status CheckRestoresAreComplete(const cluster::internal::StoredGrains& stores, Duration timeout);
 
 }  // namespace quern::internal
 

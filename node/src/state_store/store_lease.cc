@@ -34,7 +34,8 @@ StatusOr<std::unique_ptr<StoreLease>> StoreLease::Acquire(Options options, Durat
   support::Backoff backoff(kStepPauseMin, kStepPauseMax);
   for (Time deadline = TimeAfter(SystemClock().Now(), timeout);;) {
     const StatusOr<bool> acquired = lease->TryToAcquire();
-    if (acquired.value_or(false)) return lease;
+    lease->is_held_ = acquired.value_or(false);
+    if (lease->is_held_) return lease;
     if (given.confirm == nullptr && lease->store_has_failed_) {
       given.plane.logger.Log(LogLevel::kWarn,
                              "the state store does not take the record of its cluster",
@@ -127,7 +128,7 @@ void StoreLease::Renew(cluster::internal::StoreGuards& guards,
   guards_ = &guards;
   ReportHealth(absl::OkStatus(), SystemClock().Now());
   on_lost_ = std::move(on_lost);
-  RenewLater(kRenewalsPerLease);
+  RenewLater(is_held_ ? kRenewalsPerLease : kRetriesPerLease);
 }
 
 void StoreLease::RenewLater(int per_lease) {
@@ -137,7 +138,7 @@ void StoreLease::RenewLater(int per_lease) {
     const Status renewed = RenewOnce();
     ReportHealth(renewed, began);
     if (absl::IsFailedPrecondition(renewed) && !store_has_failed_) return on_lost_(renewed);
-    const bool hurries = absl::IsAborted(renewed) || failing_since_ != kNever;
+    const bool hurries = absl::IsAborted(renewed) || failing_since_ != kNever || !is_held_;
     RenewLater(hurries ? kRetriesPerLease : kRenewalsPerLease);
   });
 }
@@ -184,6 +185,7 @@ Status StoreLease::RenewOnce() {
   }
   Status saved = SaveOwn(claimed->claim);
   store_has_failed_ = !saved.ok() && !absl::IsAborted(saved);
+  if (saved.ok()) is_held_ = true;
   return saved;
 }
 

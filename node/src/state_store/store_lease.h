@@ -7,6 +7,7 @@
 #ifndef QUERN_NODE_SRC_STATE_STORE_STORE_LEASE_H_
 #define QUERN_NODE_SRC_STATE_STORE_STORE_LEASE_H_
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -54,6 +55,9 @@ class StoreLease {
   void Renew(cluster::internal::StoreGuards& guards, std::function<void(const Status&)> on_lost);
   void StopRenewing() { thread_->Stop(); }
 
+  // Returns false until the store has taken the record. Only a store of the program's own can lack it. Thread-safe.
+  bool is_held() const { return is_held_; }
+
  private:
   struct Claimed {
     StateClaim claim;
@@ -82,6 +86,7 @@ class StoreLease {
   Duration timeout_;  // of a call of the store
   uint64_t store_id_ = 0;
   PlaneMark own_;  // as it was read last; without an id, the store is not acquired
+  std::atomic<bool> is_held_ = false;
   bool store_has_failed_ = false;
   Time failing_since_ = kNever;
   Time empty_since_ = kNever;

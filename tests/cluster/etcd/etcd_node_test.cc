@@ -42,6 +42,14 @@ class EtcdNodeTest : public ::testing::Test {
   static StatusOr<int64_t> Append(Node& node, const char* key, int64_t bytes) {
     return node.template Grain<TextApi>(key).Ask(bytes);
   }
+  // Starts a node that accepts the loss which `refusal` names, and waits for that.
+  std::unique_ptr<ClusterNode> StartAccepting(ClusterNodeOptions options, const Status& refusal) {
+    const std::string text(refusal.message());
+    options.accept_loss = {text.substr(text.rfind('=') + 1, 12)};
+    auto node = ClusterNode::Start(options).value();
+    EXPECT_TRUE(etcd_.log().Await("a loss of state is accepted"));
+    return node;
+  }
 
   EtcdTestCluster etcd_;
 };
@@ -97,13 +105,14 @@ TEST_F(EtcdNodeTest, AfterARestoreNoStateIsClaimedUntilTheNodesRestart) {
   const StatusOr<int64_t> frozen = Append(*node, "b", 1);
   EXPECT_EQ(node->system().Metrics().Value("quern_cluster_claims_frozen"), 1);
   node.reset();
+  options.serve_after_any_loss = true;
   node = ClusterNode::Start(options).value();
 
   EXPECT_FALSE(frozen.ok());
   EXPECT_EQ(Append(*node, "a", 1).value(), 3);
 }
 
-TEST_F(EtcdNodeTest, AfterARestoreTheClusterContinuesWithTheStateOfTheBackup) {
+TEST_F(EtcdNodeTest, AfterARestoreTheClusterContinuesWithTheBackupOnceThatIsAccepted) {
   const std::string backup = etcd_.folder() + "/backup.db";
   ClusterNodeOptions options = Options();
   options.lease = 3s;
@@ -115,8 +124,11 @@ TEST_F(EtcdNodeTest, AfterARestoreTheClusterContinuesWithTheStateOfTheBackup) {
   etcd_.Restore(backup);
   ASSERT_TRUE(etcd_.log().Await("joined the cluster again"));
 
-  EXPECT_EQ(Append(*node, "a", 1).value(), 3);
-  EXPECT_EQ(Append(*node, "not in the backup", 1).status().code(), absl::StatusCode::kDataLoss);
+  EXPECT_EQ(Append(*node, "a", 1).status().code(), absl::StatusCode::kDataLoss);
+  const Status refused = Append(*node, "not in the backup", 1).status();
+  EXPECT_EQ(refused.code(), absl::StatusCode::kDataLoss);
+  const auto accepting = StartAccepting(options, refused);
+  EXPECT_EQ(Append(*accepting, "a", 1).value(), 3);
   EXPECT_EQ(node->system().Metrics().Value("quern_cluster_claims_frozen"), 0);
 }
 
@@ -131,7 +143,10 @@ TEST_F(EtcdNodeTest, AGrainWhoseKeyHasVanishedIsRefused) {
 
   EXPECT_THAT(Append(*node, "a", 1).status().ToString(),
               ::testing::ContainsRegex("^DATA_LOSS.*at least 1 of its 5 records have vanished"));
-  EXPECT_EQ(Append(*node, "b", 1).value(), 3);
+  const Status refused = Append(*node, "b", 1).status();
+  EXPECT_EQ(refused.code(), absl::StatusCode::kDataLoss);
+  node.reset();
+  EXPECT_EQ(Append(*StartAccepting(Options(), refused), "b", 1).value(), 3);
 }
 
 #ifdef QUERN_CLUSTER_HELLO

@@ -125,9 +125,9 @@ TEST_F(EnvironmentTest, TheProofOfExitCanBeSwitchedOff) {
 }
 
 TEST_F(EnvironmentTest, TheLongestOutageMayBeZero) {
-  ASSERT_TRUE(Apply({"QUERN_OUTAGE_MAX=10min", "QUERN_SILENT_MEMBERS_ARE_GONE=yes"}).ok());
+  ASSERT_TRUE(Apply({"QUERN_OUTAGE_MAX=10min", "QUERN_GONE_MEMBERS=5d1e,80c3"}).ok());
   EXPECT_EQ(options_.outage_max, 10min);
-  EXPECT_TRUE(options_.silent_members_are_gone);
+  EXPECT_EQ(options_.gone_members, (std::vector<std::string>{"5d1e", "80c3"}));
 
   ASSERT_TRUE(Apply({"QUERN_OUTAGE_MAX=0"}).ok());
   EXPECT_EQ(options_.outage_max, 0s);

@@ -1,5 +1,6 @@
 // Whole nodes with the default times, while their control plane is away.
 
+#include <absl/strings/str_split.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -35,11 +36,16 @@ struct Stock : Grain<StockApi> {
   State<int64_t> total{this};
 };
 
-// Keeps the lines about the peer lease.
+// Keeps the lines about the peer lease, and the last ids that an advice has named.
 class PeerLog : public Logger {
  public:
   bool IsOn(LogLevel level) const override { return level >= LogLevel::kInfo; }
   void Log(LogLevel, std::string_view message, std::initializer_list<LogField> fields) override {
+    for (const LogField& field : fields) {
+      const auto* const text = std::get_if<std::string>(&field.value);
+      if (text != nullptr && text->find("QUERN_GONE_MEMBERS=") != std::string::npos)
+        gone_members = absl::StrSplit(text->substr(text->rfind('=') + 1), ',');
+    }
     if (message.find("peers' word") == std::string_view::npos) return;
     const LogField::Value& first = fields.begin()->value;
     const auto* const number = std::get_if<int64_t>(&first);
@@ -49,6 +55,7 @@ class PeerLog : public Logger {
   }
 
   std::vector<std::string> lines;
+  std::vector<std::string> gone_members;
 };
 
 class OutageTest : public ::testing::Test {
@@ -62,9 +69,10 @@ class OutageTest : public ::testing::Test {
                            .configure = [this, outage_max](int node, ClusterNodeOptions& options) {
                              options.log = LogLevel::kOff;
                              options.outage_max = outage_max;
-                             options.silent_members_are_gone = declared_;
+                             options.silent_members_are_gone = true;  // which must have no effect
+                             options.gone_members = declared_;
                              options.moves_per_second = 1;
-                             if (node == 0) options.system.logger = &log_;
+                             if (node == 0 || node >= 3) options.system.logger = &log_;
                            }});
     for (int grain = 0; grain < kGrains; ++grain) ASSERT_THAT(Add(0, grain, 1), IsOkAndHolds(1));
   }
@@ -106,7 +114,7 @@ class OutageTest : public ::testing::Test {
   }
 
   int ended_ = 0;
-  bool declared_ = false;
+  std::vector<std::string> declared_;
   PeerLog log_;
   std::optional<TestCluster> cluster_;
 };
@@ -217,11 +225,19 @@ TEST_F(OutageTest, NewNodesReplaceACrashedClusterOnTheOperatorsWord) {
   const int first = cluster_->Add();
   EXPECT_FALSE(cluster_->Settle(2min).ok());
 
-  declared_ = true;
+  declared_ = log_.gone_members;
+  EXPECT_EQ(declared_.size(), 3);
   cluster_->Add();
 
   EXPECT_THAT(cluster_->Settle(10s), IsOk());
   EXPECT_THAT(Add(first, 0, 1), IsOkAndHolds(2));
+
+  for (const int node : {first, first + 1}) {
+    cluster_->Isolate(node);
+    cluster_->Crash(node);
+  }
+  cluster_->Add();
+  EXPECT_FALSE(cluster_->Settle(2min).ok()) << "the ids do not cover a later silence";
 }
 
 TEST_F(OutageTest, ANodeLeavesInTimeAlthoughItsCallsWaitForAPeerThatIsCutOff) {

@@ -14,7 +14,7 @@
 // A store may lose records: some servers delete a record when they refuse its next value for lack
 // of space. A write that finds its record gone creates it again with the new state. If that fails,
 // or if another activation has started without the state, the write returns DATA_LOSS. With a `guard`,
-// a claim that finds no state fails while a loss is not accepted; without one, a lost grain starts empty. Once the
+// all claims and writes fail while a loss is not accepted; without one, a lost grain starts empty. Once the
 // plane knows that the store has lost acknowledged writes (ControlPlane::store_recreated), claims
 // fail with FAILED_PRECONDITION, while running activations continue.
 //
@@ -69,15 +69,14 @@ class ControlPlaneStateStore : public StateStore {
   ControlPlaneStateStore& operator=(const ControlPlaneStateStore&) = delete;
 
   // As StateStore::Claim.
-  //   DATA_LOSS            The stored bytes are not a GrainState, or the grain has no state and the
-  //                        guard reports a loss.
+  //   DATA_LOSS            The stored bytes are not a GrainState, or the guard reports a loss.
   //   FAILED_PRECONDITION  The store has lost acknowledged writes, see above.
   void Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
              std::function<void(StatusOr<ClaimedState>)> done) override;
   // As StateStore::Save.
   //   INVALID_ARGUMENT  The state is larger than the store takes. Returned at once; the message has
   //                     both sizes.
-  //   DATA_LOSS         The store has lost the record, see above.
+  //   DATA_LOSS         The store has lost the record, or the guard reports a loss.
   void Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
             std::function<void(StatusOr<StateClaim>)> done) override;
   void Clear(const StateClaim& claim, Duration timeout,

@@ -4,18 +4,21 @@
 // It keeps the census: a record with the id of the store and the number of its states, which falls
 // only by a deletion that it names. If the store contradicts the census, or what this process knows of it, the guard writes the loss
 // into the census. All guards of that store then report it until one of them accepts it. A
-// ControlPlaneStateStore asks its guard before it grants a claim without a state.
+// ControlPlaneStateStore refuses all claims and saves meanwhile, and asks its guard before it grants a claim
+// without a state.
 //
 // Thread-safe, except for Stop(). Callbacks run on the executor.
 
 #ifndef QUERN_CLUSTER_STORE_GUARD_H_
 #define QUERN_CLUSTER_STORE_GUARD_H_
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "quern/cluster/control_plane.h"
 #include "quern/runtime/clock.h"
@@ -30,12 +33,18 @@ struct KnownCensus {
   uint64_t id = 0;  // 0: the process knows no store
   uint64_t round = 0;
   uint64_t records = 0;
+  uint64_t revision = 0;  // of the last save that the store has acknowledged to this process
 
   bool operator==(const KnownCensus&) const = default;
 };
 
 // Returns the id of a store as operators read and write it: 16 hexadecimal digits.
 std::string CensusIdText(uint64_t id);
+
+// Answers with the id of the store if that is not the one with `expected_id`, and no restore has put it in that
+// one's place. Otherwise, and if the store has no id yet, it answers with 0. It only reads.
+void FindOtherCensusId(ControlPlane& plane, const std::string& cluster, uint64_t expected_id,
+                       Duration timeout, std::function<void(StatusOr<uint64_t>)> done);
 
 struct StoreGuardOptions {
   std::string cluster;
@@ -53,6 +62,9 @@ struct StoreGuardOptions {
   // Is called when any guard has accepted a loss or a restore since this one first verified the store.
   // It must not block.
   std::function<void()> on_acceptance = nullptr;
+  std::vector<std::string> accepted_losses = {};  // their ids, which StoreHealth::loss ends with
+  // Is called when this guard begins to report a loss. It must not block.
+  std::function<void()> on_loss = nullptr;
 };
 
 struct StoreHealth {
@@ -64,6 +76,8 @@ class StoreGuard {
  public:
   using Done = std::function<void(Status)>;
   using Accepted = std::function<void(StatusOr<std::string>)>;
+
+  enum class Finding : uint8_t { kNone, kIntact, kLost };
 
   // Starts a guard. `plane` and `executor` must live until Stop(). The operations of a state store
   // share the guard, and may end after that.
@@ -85,6 +99,9 @@ class StoreGuard {
   //   DEADLINE_EXCEEDED  The store did not answer in time. The loss may have been accepted.
   virtual void AcceptLoss(Duration timeout, Accepted done) = 0;
 
+  // The same, but only if the loss has this id.
+  virtual void AcceptLossById(std::string id, Duration timeout, Accepted done) = 0;
+
   // Accepts the store as it is after a restore, also in place of the store that the next node expects.
   // Fails as AcceptLoss().
   virtual void AcceptRestore(Duration timeout, Done done) = 0;
@@ -98,8 +115,20 @@ class StoreGuard {
   // A state store reports proof that a record which was written at `revision` has vanished.
   virtual void NoteVanished(uint64_t revision) = 0;
 
+  // A state store reports the revision of each save that the store has acknowledged.
+  virtual void NoteSaved(uint64_t /*revision*/) {}
+
   virtual const std::string& name() const = 0;
   virtual StoreHealth health() const = 0;
+
+  // Returns what the audits have found so far. It costs one load.
+  Finding finding() const { return finding_.load(std::memory_order_acquire); }
+
+ protected:
+  void set_finding(Finding finding) { finding_.store(finding, std::memory_order_release); }
+
+ private:
+  std::atomic<Finding> finding_ = Finding::kNone;
 };
 
 }  // namespace quern::cluster

@@ -69,7 +69,7 @@ class StoreGuards : public SystemService {
       }
     };
     add("quern_store_lost_state", &StoreHealth::loss,
-        "1 while grains without stored state are refused, because the store has lost state.");
+        "1 while the grains of the store are refused, because it has lost state.");
     add("quern_store_failing", &StoreHealth::failure,
         "1 while the store of grain state fails all calls of this node.");
   }

@@ -5,18 +5,22 @@
 
 #include <string>
 
+#include "quern/runtime/internal/loss_id.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
 
 namespace quern::cluster::internal {
 
 inline constexpr char kCannotCheckForLoss[] = "cannot check whether the store has lost state: ";
-inline constexpr char kWaysOutOfALoss[] =
-    "import a backup, or let the lost grains start empty with \"quern accept-loss\" "
-    "(docs/operate/backup.md)";
+
+inline std::string WaysOutOf(const std::string& loss) {
+  const std::string id = quern::internal::LossIdIn(loss);
+  return "restore a backup, or continue with what is left by \"quern accept-loss " + id +
+         "\" or by starting a node with QUERN_ACCEPT_LOSS=" + id + " (docs/operate/backup.md)";
+}
 
 inline Status LossRefusal(const std::string& loss) {
-  return absl::DataLossError("the store has lost state (" + loss + "): " + kWaysOutOfALoss);
+  return absl::DataLossError("the store has lost state (" + loss + "): " + WaysOutOf(loss));
 }
 
 // The loss before and after an audit, and the one that it has accepted. Each may be empty.
@@ -28,12 +32,11 @@ struct LossChange {
 
 inline void LogLoss(Logger& logger, const std::string& store, const LossChange& change) {
   const std::string& ended = change.accepted.empty() ? change.before : change.accepted;
-  if (change.before.empty() && !change.after.empty()) {
-    logger.Log(LogLevel::kError,
-               "the store has lost state: grains without stored state answer DATA_LOSS",
-               {{"store", store}, {"why", change.after}, {"advice", kWaysOutOfALoss}});
+  if (change.before != change.after && !change.after.empty()) {
+    logger.Log(LogLevel::kError, "the store has lost state: its grains answer DATA_LOSS",
+               {{"store", store}, {"why", change.after}, {"advice", WaysOutOf(change.after)}});
   } else if (change.after.empty() && !ended.empty()) {
-    logger.Log(LogLevel::kWarn, "a loss of state is accepted: lost grains start empty",
+    logger.Log(LogLevel::kWarn, "a loss of state is accepted: grains continue with what is left",
                {{"store", store}, {"loss", ended}});
   }
 }
