@@ -4,13 +4,17 @@
 #include <chrono>
 #include <limits>
 #include <optional>
+#include <utility>
 
 #include <absl/cleanup/cleanup.h>
 #include <absl/strings/str_cat.h>
 
 #include "delivery/tickets.h"
+#include "quern/channel/schedule/limits.h"
 #include "quern/channel/schedule/schedule_tick.h"
+#include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/internal/utf8.h"
+#include "quern/runtime/system.h"
 #include "quern/support/cause.h"
 
 namespace quern {
@@ -34,6 +38,15 @@ void Refuse(const Status& why, Confirmation* confirmation) {
   confirmation->refusal = quern::internal::Utf8Prefix(text, kRefusalBytesMax);
   const std::string causes = support::CausesToWire(why);
   if (!causes.empty()) confirmation->refusal_causes = causes;
+}
+
+// Returns true if the caller's clock agrees with a tick, and shows that `mark` is the due time of one that a
+// wrong clock has sent. A late copy of a tick finds no such mark, because the marks of right clocks are past.
+bool IsMarkOfWrongClock(uint64_t mark, uint64_t due) {
+  System* const system = mark > due ? internal::SystemOfCaller() : nullptr;
+  if (system == nullptr) return false;
+  const Duration latest = system->clock().WallNow().time_since_epoch() + kScheduleClockSkewMax;
+  return std::cmp_less_equal(due, latest.count()) && std::cmp_greater(mark, latest.count());
 }
 
 }  // namespace
@@ -87,6 +100,10 @@ Confirmation Marks::ApplyOwnStream(const delivery::Parcel& parcel,
 Status Marks::ApplyTick(const ScheduleTick& tick, const std::function<Status()>& handle) {
   const auto due = static_cast<uint64_t>(tick.due.time_since_epoch().count());
   uint64_t stream = delivery::StreamOfSchedule(tick.name, tick.was_parked ? due : 0);
+  if (Entry* const last = Find(stream);
+      last != nullptr && !last->applying && IsMarkOfWrongClock(last->mark, due)) {
+    last->mark = due - 1;
+  }
   if (tick.was_set_late.value_or(false)) {
     const uint64_t own = delivery::StreamOfSchedule(tick.name, due);
     const Entry* const of_name = Find(stream);

@@ -45,6 +45,7 @@ void ColdPages::Add(uint32_t page, PageSummary summary) {
   QUERN_DCHECK(page < kPagesMax && !contains(page));
   for (const uint64_t print : summary.fingerprints) places_.insert(print << kPageBits | page);
   by_due_.emplace(summary.due, page);
+  by_made_.emplace(summary.made.value_or(0), page);
   summaries_.emplace(page, std::move(summary));
 }
 
@@ -53,6 +54,7 @@ void ColdPages::Remove(uint32_t page) {
   if (found == summaries_.end()) return;
   for (const uint64_t print : found->second.fingerprints) places_.erase(print << kPageBits | page);
   by_due_.erase({found->second.due, page});
+  by_made_.erase({found->second.made.value_or(0), page});
   summaries_.erase(found);
 }
 
@@ -80,6 +82,10 @@ PageNumbers ColdPages::DueBy(WallTime time, size_t count_max) const {
   PageNumbers pages;
   for (const auto& [due, page] : by_due_) {
     if (due > Nanoseconds(time) || pages.size() == count_max) break;
+    pages.push_back(page);
+  }
+  for (const auto& [made, page] : by_made_) {
+    if (made <= Nanoseconds(time) || pages.size() == count_max) break;
     pages.push_back(page);
   }
   return pages;

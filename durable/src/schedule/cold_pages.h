@@ -6,6 +6,7 @@
 #define QUERN_DURABLE_SRC_SCHEDULE_COLD_PAGES_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <utility>
@@ -30,7 +31,8 @@ class ColdPages {
   // Return the pages that may have the schedule, or any schedule of the receiver. One may occur twice.
   PageNumbers With(const ScheduleId& id) const;
   PageNumbers WithReceiver(const GrainId& receiver, size_t count_max = SIZE_MAX) const;
-  // Returns the pages with a tick by that time, the earliest first.
+  // Returns the pages with a tick by that time, the earliest first, and then those whose summaries were
+  // made after it: the clock has been set back, so their due times may change.
   PageNumbers DueBy(WallTime time, size_t count_max) const;
 
   const PageSummaries& summaries() const { return summaries_; }
@@ -44,6 +46,7 @@ class ColdPages {
   PageSummaries summaries_;
   absl::btree_multiset<uint64_t> places_;  // a fingerprint, and the page in the low bits
   std::set<std::pair<int64_t, uint32_t>> by_due_;
+  std::set<std::pair<int64_t, uint32_t>, std::greater<>> by_made_;
 };
 
 }  // namespace quern::schedule

@@ -11,6 +11,7 @@ list(
 list(
   APPEND
   srcs
+  src/schedule/checks.cc
   src/schedule/cold_pages.cc
   src/schedule/due_queue.cc
   src/schedule/forwarder.cc

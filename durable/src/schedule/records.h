@@ -62,6 +62,7 @@ struct Entry {
   std::vector<OwedTicks> owed = {};           // the oldest first
   std::optional<bool> was_set_late = {};      // as in ScheduleTick
   std::optional<int64_t> refused_since = {};  // when the time until the parking of its tick began
+  std::optional<int64_t> rewound_from = {};   // as in Slot
 };
 
 // The times of a ScheduleTick that is being handled.
@@ -81,6 +82,7 @@ struct PageSummary {
   std::vector<uint64_t> fingerprints = {};  // one per schedule
   std::vector<ScheduleId> kinds = {};       // one receiver of each kind
   std::vector<Timing> zones = {};           // one timing of each time zone
+  std::optional<int64_t> made = {};         // by the wall clock
 };
 
 // The State of a shard.

@@ -112,5 +112,39 @@ WallTime Recurrence::Latest(WallTime next, WallTime now) const {
   return latest;
 }
 
+// A single tick that was passed early is not sent again, so a nightly job survives any step of less than a day.
+std::optional<Recurrence::Passed> Recurrence::PassedEarly(WallTime next, WallTime now) const {
+  if (kind_ == Timing::kAt || now < WallTime() ||
+      next <= WallTimeAfter(now, kScheduleStepBackMin)) {
+    return std::nullopt;
+  }
+  Passed passed;
+  if (cron_.has_value()) {
+    passed.first = cron_->Next(now);
+    if (passed.first >= next) return std::nullopt;
+    passed.last = Latest(passed.first, next - Duration(1));
+  } else {
+    const Duration span = std::max(span_, Duration::zero());
+    passed.first = repeats() ? next - (next - now - Duration(1)) / span * span : now + span;
+    if (kind_ == Timing::kEveryFrom) passed.first = std::max(passed.first, time_);
+    passed.last = next - span;
+  }
+  const Duration small = std::clamp(next - passed.last, kScheduleStepBackMin, kScheduleStepBackMax);
+  if (passed.first >= passed.last || passed.last - now <= small) return std::nullopt;
+  return passed;
+}
+
+WallTime Recurrence::After(WallTime last) const {
+  return cron_.has_value() ? cron_->Next(last) : WallTimeAfter(last, std::max(span_, Duration()));
+}
+
+WallTime Recurrence::Nearest(WallTime next) const {
+  if (!cron_.has_value()) return next;
+  const WallTime later = cron_->Next(next - Duration(1));
+  if (later == next) return next;
+  const WallTime first = cron_->Next(next - std::min(later - next, kScheduleStepBackMax));
+  return first < next ? Latest(first, next) : later;
+}
+
 }  // namespace schedule
 }  // namespace quern

@@ -32,6 +32,20 @@ class Recurrence {
   // Returns the last tick from `next` to `now`, where next <= now. Takes logarithmic time.
   WallTime Latest(WallTime next, WallTime now) const;
 
+  // Returns the first tick after `now` and the last one before `next`, if a clock that was far ahead has
+  // passed the ticks between them. For a delay, these are its end from now on and its beginning.
+  struct Passed {
+    WallTime first;
+    WallTime last;
+  };
+  std::optional<Passed> PassedEarly(WallTime next, WallTime now) const;
+  // Returns the `next` of that call for its Passed::last.
+  WallTime After(WallTime last) const;
+
+  // Returns the tick that is nearest to `next`, which other rules of the time zone may have calculated.
+  WallTime Nearest(WallTime next) const;
+
+  bool has_fixed_times() const { return kind_ != Timing::kAfter && kind_ != Timing::kEvery; }
   bool repeats() const { return kind_ != Timing::kAfter && kind_ != Timing::kAt; }
 
  private:

@@ -19,45 +19,12 @@ Duration RetryPause(uint32_t failures, uint64_t jitter) {
   return delivery::PauseAfter(failures, jitter, {kTickRetryMin, kTickRetryMax});
 }
 
-// Returns true for the forms in which absl::LoadTimeZone() takes something other than a zone's name.
-bool IsLocalToTheMachine(std::string_view zone) {
-  return zone.starts_with('/') || zone.starts_with('.') || zone.starts_with("file:") ||
-         zone.starts_with("libc:") || zone.find("..") != std::string_view::npos;
-}
-
 Status ShardIsFull() {
   return absl::ResourceExhaustedError(
       absl::StrCat("its shard has ", kSchedulesPerShardMax, " schedules, the maximum"));
 }
 
 }  // namespace
-
-Status CheckId(const ScheduleId& id) {
-  if (id.name.size() <= kScheduleNameBytesMax) return id.receiver().Validate();
-  return absl::InvalidArgumentError(absl::StrCat("its name has ", id.name.size(),
-                                                 " bytes, and at most ", kScheduleNameBytesMax,
-                                                 " are allowed"));
-}
-
-StatusOr<Recurrence> CheckDefinition(const Definition& definition) {
-  if (definition.data.size() > kScheduleDataBytesMax) {
-    return WithReason(
-        absl::InvalidArgumentError(absl::StrCat("its data have ", definition.data.size(),
-                                                " bytes, and at most ", kScheduleDataBytesMax,
-                                                " are allowed; keep them in the receiver's state")),
-        Reason::kMessageTooLarge);
-  }
-  if (definition.timeout <= 0 || Duration(definition.timeout) > kTickTimeoutMax) {
-    return absl::InvalidArgumentError("its timeout must be above zero, and at most 24 hours");
-  }
-  if (definition.park_after.value_or(0) < 0) {
-    return absl::InvalidArgumentError("its park_after must not be negative");
-  }
-  if (definition.missed > MissedTicks::kSkip) {
-    return absl::InvalidArgumentError("this version of Quern does not know its MissedTicks");
-  }
-  return Recurrence::Of(definition.timing);
-}
 
 Status ScheduleTable::Load(uint32_t number, Page page, WallTime now) {
   const auto lacks_time = [](const Entry& entry) {
@@ -92,7 +59,7 @@ Status ScheduleTable::Load(uint32_t number, Page page, WallTime now) {
 std::optional<Page> ScheduleTable::IdlePage(uint32_t number, WallTime until) const {
   const auto only_waits = [&](Place place) {
     const Slot& slot = place->second;
-    return slot.rule.ok() && (slot.paused || slot.oldest() > until) && slot.last_error.ok() &&
+    return slot.rule.ok() && (slot.paused || slot.send_at() > until) && slot.last_error.ok() &&
            !queue_.IsUnderWay(slot.number);
   };
   if (pages_[number].empty() || changed_pages_.contains(number) ||
@@ -154,21 +121,13 @@ Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, Wa
   if (Status valid = CheckId(id); !valid.ok()) return valid;
   Slot fresh;
   if (!id.is_wake_up()) {
-    // Load() accepts such a zone, so that a schedule that is already stored continues.
-    if (IsLocalToTheMachine(definition.timing.zone)) {
-      return absl::InvalidArgumentError(
-          "a zone from a file may differ between nodes; name one, such as Europe/Berlin");
-    }
     fresh.definition = definition;
-    fresh.rule = CheckDefinition(definition);
+    fresh.rule = CheckNewDefinition(definition, now);
     if (!fresh.rule.ok()) return fresh.rule.status();
     fresh.next = fresh.rule->First(now, LatestSent(now));
-    fresh.was_set_late =
-        definition.timing.kind == Timing::kAt && fresh.next <= std::max(now, latest_sent_);
-    // The day is for a delay of just 100 years on a clock that is behind.
-    if (fresh.next > WallTimeAfter(now, kScheduleDelayMax + std::chrono::hours(24))) {
-      return absl::InvalidArgumentError("its first tick is more than 100 years ahead");
-    }
+    // The receiver's mark of this name may be that of any tick that was sent.
+    const bool is_late = definition.timing.kind == Timing::kAt && fresh.next <= now;
+    fresh.was_set_late = is_late || (!fresh.rule->repeats() && fresh.next <= highest_sent_);
   }
   auto place = slots_.find(id);
   if (place == slots_.end()) {
@@ -194,6 +153,7 @@ Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, Wa
     slot.next = fresh.next;
     slot.was_set_late = fresh.was_set_late;
     slot.set_again = false;
+    slot.rewound_from = kNoTick;
     NoteChange(place);
     return absl::OkStatus();
   }
@@ -282,20 +242,39 @@ void ScheduleTable::OnStored(Time now) {
     } else if (id.is_wake_up()) {
       queue_.Add(number, ReceiverNumber(id), TimeAfter(now, kOutboxWakeEvery));
     } else if (!slot.paused && slot.rule.ok()) {
-      queue_.Add(number, ReceiverNumber(id), slot.oldest());
+      queue_.Add(number, ReceiverNumber(id), slot.send_at());
+      unchecked_.push_back(number);
     }
+  }
+}
+
+// One that is under way is looked at after its answer.
+void ScheduleTable::Rewind(Moment now) {
+  const Duration offset = now.wall.time_since_epoch() - now.steady.time_since_epoch();
+  if (offset < highest_offset_ - kScheduleClockSkewMax) {
+    highest_offset_ = offset;
+    for (const auto& [id, slot] : slots_) unchecked_.push_back(slot.number);
+  }
+  highest_offset_ = std::max(highest_offset_, offset);
+  for (const uint64_t number : std::exchange(unchecked_, {})) {
+    const auto found = by_number_.find(number);
+    if (found == by_number_.end() || queue_.IsUnderWay(number)) continue;
+    if (found->second->second.Rewind(now.wall)) NoteChange(found->second);
   }
 }
 
 std::optional<ScheduleTable::Delivery> ScheduleTable::Next(Moment now) {
   wall_ = {now.wall, now.steady};
+  Rewind(now);
   while (const std::optional<uint64_t> number = queue_.Take(now)) {
     const Place place = by_number_.at(*number);
     auto& [id, slot] = *place;
     if (id.is_wake_up()) return Delivery{*number, id.receiver(), {}, kOutboxWakeEvery};
-    if (slot.oldest() > now.wall) {  // the clock was set back during a pause after a failure
+    // The clock may have been set during a pause after a failure.
+    const bool has_moved = slot.UndoRewind(now.wall) || slot.Rewind(now.wall);
+    if (has_moved || slot.send_at() > now.wall) {
       queue_.Finish(*number);
-      queue_.Add(*number, ReceiverNumber(id), slot.oldest());
+      has_moved ? NoteChange(place) : queue_.Add(*number, ReceiverNumber(id), slot.send_at());
       continue;
     }
     slot.set_again = false;
@@ -310,6 +289,7 @@ std::optional<ScheduleTable::Delivery> ScheduleTable::Next(Moment now) {
       continue;
     }
     latest_sent_ = std::max(LatestSent(now.wall), slot.sent);
+    highest_sent_ = std::max(highest_sent_, slot.sent);
     Settlement settled{settled_.Take(ReceiverNumber(id), *number), IsOnlyOne(place)};
     ScheduleTick tick{id.name, slot.sent, slot.present().data, slot.oldest(), std::move(settled)};
     if (slot.present_was_set_late()) tick.was_set_late = true;
@@ -389,6 +369,7 @@ void ScheduleTable::Restore(Place place, Entry entry, uint32_t page) {
 }
 
 void ScheduleTable::NoteLatestSent(const Page& page, WallTime now) {
+  highest_sent_ = std::max(highest_sent_, WallTimeOf(page.latest_sent));
   if (WallTimeOf(page.latest_sent) <= WallTimeAfter(now, kScheduleClockSkewMax)) {
     latest_sent_ = std::max(latest_sent_, WallTimeOf(page.latest_sent));
   }

@@ -23,6 +23,7 @@
 #include <absl/container/flat_hash_map.h>
 
 #include "delivery/wall_offset.h"
+#include "schedule/checks.h"
 #include "schedule/cold_pages.h"
 #include "schedule/due_queue.h"
 #include "schedule/records.h"
@@ -34,10 +35,6 @@ namespace quern::schedule {
 
 // A tick that has failed so often in a row is reported, even if its error may pass.
 inline constexpr uint32_t kFailuresBeforeWarning = 5;
-
-// Return INVALID_ARGUMENT with the value that is wrong.
-Status CheckId(const ScheduleId& id);
-StatusOr<Recurrence> CheckDefinition(const Definition& definition);
 
 class ScheduleTable {
  public:
@@ -133,6 +130,8 @@ class ScheduleTable {
   void Renumber(Place place);
   void ForgetNumber(uint64_t number);
   void Erase(Place place);
+  // Calls Slot::Rewind() for new due times, and for all after the clock was set back.
+  void Rewind(Moment now);
   // Moves on to the tick after the one that was sent, or ends the schedule.
   void Advance(Place place);
   // Takes the schedule out of the queue until its page is stored.
@@ -149,10 +148,13 @@ class ScheduleTable {
   std::set<uint32_t> pages_with_room_;  // in memory
   ColdPages cold_;
   std::set<uint32_t> changed_pages_;
-  std::set<uint64_t> unstored_;  // numbers that enter the queue in OnStored()
-  std::set<uint64_t> stalled_;   // numbers of schedules without a rule
-  std::set<uint64_t> failing_;   // numbers that failing() counts
+  std::set<uint64_t> unstored_;      // numbers that enter the queue in OnStored()
+  std::set<uint64_t> stalled_;       // numbers of schedules without a rule
+  std::set<uint64_t> failing_;       // numbers that failing() counts
+  std::vector<uint64_t> unchecked_;  // numbers for the next Rewind()
+  Duration highest_offset_{};        // of the wall clock, since Rewind() has looked at all
   WallTime latest_sent_;
+  WallTime highest_sent_;      // likewise, even by a clock that was far ahead
   delivery::WallOffset wall_;  // at the last call of Next()
   DueQueue queue_;
   SettledTicks settled_;

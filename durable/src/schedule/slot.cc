@@ -18,6 +18,7 @@ void Slot::Restore(Entry entry) {
     sent = WallTimeOf(*entry.parks);
     blame = {.to_park = delivery::ParkedByPredecessor(), .may_be_parked = true};
   }
+  if (entry.rewound_from > 0) rewound_from = WallTimeOf(*entry.rewound_from);
   if (entry.refused_since > 0) blame.since = WallTimeOf(*entry.refused_since);
 }
 
@@ -27,6 +28,7 @@ Entry Slot::ToEntry(const ScheduleId& id) const {
   entry.owed = owed;
   if (was_set_late) entry.was_set_late = true;
   if (blame.since != kNoTick) entry.refused_since = Nanoseconds(blame.since);
+  if (rewound_from != kNoTick) entry.rewound_from = Nanoseconds(rewound_from);
   return entry;
 }
 
@@ -51,6 +53,28 @@ void Slot::KeepDueTicks(WallTime now) {
   if (owed.size() < kOwedPausesMax) owed.push_back({Nanoseconds(next)});
   owed.back().until = Nanoseconds(now);
   next = rule->FirstAfter(next, now);
+}
+
+// With kDeliverAll, each of the fixed times that were passed has had its own tick.
+bool Slot::Rewind(WallTime now) {
+  if (!rule.ok() || paused || next <= now || next == kNoTick) return false;
+  const WallTime before = std::exchange(next, rule->Nearest(next));
+  if (definition.missed != MissedTicks::kDeliverAll || !rule->has_fixed_times()) {
+    if (const auto passed = rule->PassedEarly(next, now)) {
+      next = passed->first;
+      rewound_from = passed->last;
+    }
+  }
+  return next != before;
+}
+
+// A schedule that has caught up tick by tick just continues.
+bool Slot::UndoRewind(WallTime now) {
+  if (now < rewound_from) return false;
+  const WallTime last = std::exchange(rewound_from, kNoTick);
+  if (next >= last) return false;
+  next = rule->After(last);
+  return true;
 }
 
 void Slot::NoteFailure(const Status& error, WallTime now) {

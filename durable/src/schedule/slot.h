@@ -30,6 +30,8 @@ struct Slot {
   bool present_was_set_late() const {
     return owed.empty() ? was_set_late : owed.front().was_set_late;
   }
+  // Returns when that tick may be sent. One that has been due stays so if the clock is set back.
+  WallTime send_at() const { return owed.empty() && blame.to_park.ok() ? next : WallTime(); }
   bool is_replaced() const { return !owed.empty() && owed.front().replaced.has_value(); }
 
   // Returns the due time of the tick to send, where oldest() <= now. This and the next two need a rule.
@@ -39,6 +41,12 @@ struct Slot {
   // Sets the ticks that are due aside, if the end of a pause must not skip them.
   void KeepDueTicks(WallTime now);
 
+  // Corrects `next` if a clock that was far ahead, or other rules of its time zone, have calculated it.
+  // Returns true if it has changed.
+  bool Rewind(WallTime now);
+  // Takes that back if the clock has returned, because it was wrong when it went back. Returns likewise.
+  bool UndoRewind(WallTime now);
+
   // Takes the error of sending or parking the present tick.
   void NoteFailure(const Status& error, WallTime now);
   void ForgetFailures();
@@ -46,6 +54,8 @@ struct Slot {
   Definition definition;
   StatusOr<Recurrence> rule;
   WallTime next = {};
+  WallTime rewound_from =
+      kNoTick;          // the last tick before Rewind(), until the clock reaches it again
   WallTime sent = {};   // the tick that is under way
   uint64_t number = 0;  // a new one makes the answer to that tick void
   uint32_t page = 0;

@@ -31,6 +31,10 @@ inline constexpr Duration kSchedulePageStay = std::chrono::minutes(1);
 inline constexpr Duration kScheduleShardCallEvery = std::chrono::seconds(5);
 // A new schedule begins after the ticks that were sent, if the clock is behind them by at most this.
 inline constexpr Duration kScheduleClockSkewMax = std::chrono::minutes(1);
+// A schedule waits out a step back of the clock that is no longer than the time between its last and its next
+// tick. These bound that time.
+inline constexpr Duration kScheduleStepBackMin = std::chrono::minutes(5);
+inline constexpr Duration kScheduleStepBackMax = std::chrono::hours(3);
 
 inline constexpr Duration kTickTimeoutDefault = std::chrono::minutes(1);
 inline constexpr Duration kTickTimeoutMax = std::chrono::hours(24);

@@ -45,10 +45,11 @@ struct ScheduleTick {
   WallTime first_due = {};
   std::optional<schedule::Settlement> settled = {};  // for ApplyOnce()
   std::optional<bool> was_parked = {};               // later ticks may have arrived before it
-  std::optional<bool> was_set_late = {};             // likewise: its At() was set after its time
+  std::optional<bool> was_set_late = {};             // likewise: it was set after a later tick
 
   // Calls `handle()` unless `marks` have a tick with this name and this or a later due time. A later
-  // one does not count for a tick that was parked or set late.
+  // one does not count for a tick that was parked or set late, nor if it is more than a minute ahead of
+  // the receiver's clock, because a wrong clock has sent it.
   // `handle` returns void or a Status. After an error the tick is not marked, so `handle` must not
   // have changed anything then. If the marks are saved with the effects, these happen exactly once.
   // Each name counts as one producer of the marks.

@@ -1,0 +1,179 @@
+// Schedules, marks and outboxes while the wall clock is wrong, and after its correction.
+
+#include "schedule/recurrence.h"
+#include "with_rows.h"
+
+namespace quern::schedule_test::clock_steps {
+
+using namespace std::chrono_literals;
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+using testing::IsOk;
+using ::testing::SizeIs;
+
+constexpr Duration kYear = 24h * 365;
+
+class ClockStepsTest : public WithRows {
+ protected:
+  ClockStepsTest() { StartOnANewStore(); }
+
+  void Host() override {
+    ASSERT_THAT(system_->Host<Diary>(), IsOk());
+    ASSERT_THAT(system_->Host<Till>(), IsOk());
+    if (hosts_books_) {
+      ASSERT_THAT(system_->Host<Book>(), IsOk());
+    }
+    ASSERT_THAT(HostSchedules(*system_), IsOk());
+  }
+
+  Ref<DiaryApi> diary() { return system_->Grain<DiaryApi>("d"); }
+  WallTime Now() { return system_->clock().WallNow(); }
+  void Set(const When& when, const ScheduleOptions& options = {}) {
+    ASSERT_THAT(SetSchedule(diary(), "x", when, options), IsOk());
+  }
+  // Sets the clock, and lets the shards notice that.
+  void Step(Duration by) {
+    SetWall(Now() + by);
+    system_->RunFor(7s);
+  }
+  // Lets hours pass, without the work of all their seconds.
+  void Skip(std::chrono::hours hours) {
+    for (; hours > 0h; --hours) Step(1h - 7s);
+  }
+  // Returns the due times of the ticks that are applied within the duration.
+  std::vector<WallTime> AppliedWithin(Duration duration) {
+    const size_t before = Applied().size();
+    system_->RunFor(duration);
+    const std::vector<WallTime> all = Applied();
+    return {all.begin() + static_cast<ptrdiff_t>(before), all.end()};
+  }
+  std::vector<WallTime> Applied() { return diary().Ask(GetDues{}).value()["x"]; }
+
+  bool hosts_books_ = true;
+};
+
+TEST_F(ClockStepsTest, EachKindOfRhythmContinuesAfterTheClockWasFarAhead) {
+  for (const When& when : {When::Every(2s), When::Every(2s, kStart), When::Cron("*/2 * * * * *")}) {
+    for (const Duration step : {Duration(10min), kYear}) {
+      for (const bool restarts : {false, true}) {
+        StartOnANewStore();
+        Set(when);
+        Step(step);
+
+        restarts ? Start(kStart + 7s) : SetWall(Now() - step);
+        system_->RunFor(5500ms);
+
+        EXPECT_THAT(AppliedWithin(10s), SizeIs(5)) << when.ToString() << restarts;
+      }
+    }
+  }
+}
+
+TEST_F(ClockStepsTest, ANightlyJobRunsInTheNightAfterTheCorrection) {
+  Set(When::Cron("0 0 3 * * *"));
+  Step(kYear);
+  Step(-kYear);
+
+  Skip(28h);
+
+  EXPECT_THAT(Applied(), ElementsAre(kStart + kYear - 21h, kStart + 3h, kStart + 27h));
+}
+
+TEST_F(ClockStepsTest, AStepBackOfLessThanADayRepeatsNoNightlyJob) {
+  for (const Duration step : {Duration(2min), Duration(1h), Duration(20h)}) {
+    StartOnANewStore();
+    Set(When::Cron("0 0 3 * * *"));
+    Step(3h + 1min);
+
+    Step(-step);
+    Skip(45h);
+
+    EXPECT_THAT(Applied(), ElementsAre(kStart + 3h, kStart + 27h));
+  }
+}
+
+TEST_F(ClockStepsTest, AClockThatWasFarBehindRepeatsNoJobAndEndsNoDelay) {
+  Set(When::Cron("0 0 3 * * *"));
+  ASSERT_THAT(SetSchedule(diary(), "later", When::After(48h)), IsOk());
+  Skip(4h);
+  Step(-kYear);
+
+  Start(kStart + 5h);
+  Skip(44h);
+
+  EXPECT_THAT(diary().Ask(GetDues{}).value(),
+              (Dues{{"later", {kStart + 48h}}, {"x", {kStart + 3h, kStart + 27h}}}));
+}
+
+TEST_F(ClockStepsTest, ADelayThatWasSetByAClockFarAheadBeginsAnew) {
+  Step(kYear);
+  Set(When::After(1h));
+  Step(-kYear);
+
+  EXPECT_THAT(AppliedWithin(59min), IsEmpty());
+  EXPECT_THAT(AppliedWithin(2min), SizeIs(1));
+}
+
+TEST_F(ClockStepsTest, AReminderIsAppliedAfterOneOfItsNameFromAClockThatWasAhead) {
+  for (const Duration step : {Duration(100s), kYear}) {
+    StartOnANewStore();
+    Step(step);
+    Set(When::After(1s));
+    ASSERT_THAT(AppliedWithin(2s), SizeIs(1));
+    Step(-step);
+
+    Set(When::After(1min));
+
+    EXPECT_THAT(AppliedWithin(2min), SizeIs(1));
+  }
+}
+
+TEST_F(ClockStepsTest, FixedTimesThatEachHadTheirTickGetNoSecondOne) {
+  Set(When::Cron("0 0 3 * * *"), {.missed = MissedTicks::kDeliverAll});
+  Step(48h);
+  Step(-48h);
+
+  Skip(52h);
+
+  EXPECT_THAT(Applied(), ElementsAre(kStart + 3h, kStart + 27h, kStart + 51h));
+}
+
+TEST_F(ClockStepsTest, SchedulesOfColdPagesContinue) {
+  Step(kYear);
+  for (int i = 0; i < 200; ++i) {
+    ASSERT_THAT(SetSchedule(diary(), std::to_string(i), When::Every(1h)), IsOk());
+  }
+  system_->RunFor(5min);
+
+  Start(kStart + 5min);
+  system_->RunFor(1h);
+
+  EXPECT_THAT(diary().Ask(GetDues{}).value(), SizeIs(200));
+}
+
+TEST_F(ClockStepsTest, AnOutboxThatWasSavedByAClockFarAheadIsWoken) {
+  for (const bool has_rows : {false, true}) {
+    hosts_books_ = false;
+    StartOnANewStore(has_rows);
+    Step(kYear);
+    ASSERT_THAT(system_->Grain<TillApi>("t").Ask(Sell{}), IsOk());
+    system_->RunFor(1min);
+    hosts_books_ = true;
+
+    Start(kStart + 2min);
+    system_->RunFor(15s);
+    EXPECT_EQ(system_->Grain<BookApi>("main").Ask(GetSales{}).value()["t"], UpTo(1));
+    ASSERT_THAT(system_->Grain<TillApi>("t").Ask(Sell{}), IsOk());
+    system_->RunFor(1s);
+
+    EXPECT_EQ(system_->Grain<BookApi>("main").Ask(GetSales{}).value()["t"], UpTo(2));
+  }
+}
+
+TEST(ZoneRulesTest, ADueTimeOfFormerRulesMovesToTheTickOfItsDay) {
+  const auto rule = schedule::Recurrence::Of(When::Cron("0 0 3 * * *").timing()).value();
+
+  for (const Duration former : {2h, 3h, 4h}) EXPECT_EQ(rule.Nearest(kStart + former), kStart + 3h);
+}
+
+}  // namespace quern::schedule_test::clock_steps
