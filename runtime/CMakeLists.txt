@@ -189,6 +189,7 @@ quern_cc_library(
     include/quern/runtime/internal/state_table.h
     include/quern/runtime/internal/await_result.h
     include/quern/runtime/internal/erasure.h
+    include/quern/runtime/internal/handler_end.h
     include/quern/runtime/internal/history_reads.h
     include/quern/runtime/internal/numbered_keys.h
     include/quern/runtime/internal/grain_access.h
@@ -299,6 +300,7 @@ quern_cc_library(
     src/grain/nested_calls.cc
     src/grain/name_keeper.cc
     src/grain/numbered_keys.cc
+    src/grain/own_reminders.cc
     src/grain/read_table.cc
     src/grain/record_write.cc
     src/grain/request_digest.cc
@@ -324,6 +326,7 @@ quern_cc_library(
     src/memory/thread_blocks.cc
     src/messaging/call_chain.cc
     src/messaging/envelope.cc
+    src/messaging/handler_ending.cc
     src/messaging/handler_error.cc
     src/messaging/held_reply.cc
     src/messaging/route_load.cc

@@ -27,16 +27,15 @@ struct CartApi : quern::Protocol<void(Add), void(Pay), void(quern::ScheduleTick)
 
 struct Cart : quern::Grain<CartApi> {
   quern::Status On(const Add& add) {
-    // The reminder comes first, so that no crash leaves a cart that never expires.
-    quern::Status set = quern::SetSchedule(Self(), "expire", quern::When::After(kPatience));
-    if (!set.ok()) return set;
     items->push_back(add.item);
-    return items.Save();
+    // The save stores the item and the reminder, or neither.
+    quern::Status set = quern::SetSchedule(Self(), "expire", quern::When::After(kPatience));
+    return set.ok() ? items.Save() : set;
   }
 
   quern::Status On(const Pay&) {
-    quern::Status cleared = items.Clear();
-    return cleared.ok() ? quern::CancelSchedule(Self(), "expire") : cleared;
+    quern::Status cancelled = quern::CancelSchedule(Self(), "expire");
+    return cancelled.ok() ? items.Clear() : cancelled;
   }
 
   quern::Status On(const quern::ScheduleTick&) {

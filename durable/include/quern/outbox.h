@@ -41,7 +41,8 @@ namespace quern {
 // The outbox of a grain, as a member beside its State or Journal. A grain has at most one.
 //
 // Each save writes the new messages, and does not wait for the receivers. An Update() that fails drops the
-// messages that it has added. After Clear() the record stays until its last message is confirmed. Even
+// messages that it has added. A handler that fails between Send() and a save ends the activation, which drops
+// all that is unsaved. After Clear() the record stays until its last message is confirmed. Even
 // SaveSoon() suspends while the outbox is full, and when a wake-up entry is stored. A save has these further
 // codes, after which nothing is saved or sent, and the activation ends:
 //   RESOURCE_EXHAUSTED   The outbox was full for kOutboxRoomTimeout; the message says why.

@@ -9,10 +9,12 @@
 //   quern::Status cancelled = quern::CancelSchedule(report, "nightly");
 //
 // A schedule is identified by its receiver and its name. A grain passes Self() for its own reminders,
-// also while it handles one of their ticks.
+// also while it handles one of their ticks. If it has a State, what a handler sets or cancels is part of that
+// handler's next save: both are stored, or neither. Without a save it is stored when the handler ends, before
+// its reply; a handler that fails takes its cancellations back.
 //
 // All functions are thread-safe. Except for the first two, they suspend a handler and block a plain
-// thread, each time at most for the default timeout of asks. A change is stored when it returns OK, and
+// thread, each time at most for the default timeout of asks. Any other change is stored when it returns OK. A change
 // may be repeated after any error. These are the errors:
 //
 //   INVALID_ARGUMENT     The Ref leads to neither a grain nor a named actor, or a value is out of

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "delivery/retry.h"
+#include "quern/runtime/internal/handler_end.h"
 #include "quern/runtime/internal/record_format.h"
 #include "schedule/wake_up.h"
 
@@ -18,6 +19,20 @@ OutboxPart::OutboxPart(GrainBase* grain, internal::OwnActivation own,
 void OutboxPart::Stage(StatusOr<Outgoing> message) {
   mistake_.Update(message.status());
   if (message.ok()) staged_.push_back(*std::move(message));
+  if (!before_.empty()) return;  // an update or a transaction saves it or takes it back
+  const auto take_back = [this](const internal::HandlerEnd& end) {
+    if (end.failed && end.is_last) TakeBack();
+    return absl::OkStatus();
+  };
+  internal::AtHandlerEnd(this, take_back);
+}
+
+// The handler may have changed the value, too, which must not be saved without its messages.
+void OutboxPart::TakeBack() const {
+  if (!grain_.state_lost().ok() || (staged_.empty() && mistake_.ok())) return;
+  grain_.LoseState(absl::UnavailableError(
+      "a handler of " + grain_.id().ToString() +
+      " has failed between Send() and its save, so the grain continues from its stored state"));
 }
 
 size_t OutboxPart::Discard(const GrainId& receiver) {

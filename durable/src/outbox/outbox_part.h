@@ -37,6 +37,8 @@ class OutboxPart final : public internal::RecordPart, public internal::ErasableP
   std::function<void()> Erase() override;
 
  private:
+  // Ends the activation if there are unsaved messages.
+  void TakeBack() const;
   void NoteWork(bool has_work);
   Status SaveError(const Status& why) const;
 

@@ -63,6 +63,7 @@ struct Entry {
   std::optional<bool> was_set_late = {};      // as in ScheduleTick
   std::optional<int64_t> refused_since = {};  // when the time until the parking of its tick began
   std::optional<int64_t> rewound_from = {};   // as in Slot
+  std::optional<uint64_t> call = {};          // as in SetRequest
 };
 
 // The times of a ScheduleTick that is being handled.

@@ -13,6 +13,8 @@
 namespace quern::schedule {
 namespace {
 
+constexpr size_t kEndedCallsMax = 1024;
+
 uint64_t ReceiverNumber(const ScheduleId& id) { return StableHash(id.receiver(), 0); }
 
 Duration RetryPause(uint32_t failures, uint64_t jitter) {
@@ -117,11 +119,12 @@ Status ScheduleTable::Adopt(Page page, WallTime now) {
 }
 
 Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, WallTime now,
-                          const std::optional<RunningTick>& by) {
+                          const std::optional<RunningTick>& by, std::optional<uint64_t> call) {
   if (Status valid = CheckId(id); !valid.ok()) return valid;
   Slot fresh;
   if (!id.is_wake_up()) {
     fresh.definition = definition;
+    fresh.call = call;
     fresh.rule = CheckNewDefinition(definition, now);
     if (!fresh.rule.ok()) return fresh.rule.status();
     fresh.next = fresh.rule->First(now, LatestSent(now));
@@ -130,6 +133,10 @@ Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, Wa
     fresh.was_set_late = is_late || (!fresh.rule->repeats() && fresh.next <= highest_sent_);
   }
   auto place = slots_.find(id);
+  if (call.has_value() && ((place != slots_.end() && place->second.call == call) ||
+                           std::ranges::count(ended_calls_, *call) != 0)) {
+    return absl::OkStatus();
+  }
   if (place == slots_.end()) {
     if (size() >= kSchedulesPerShardMax) return ShardIsFull();
     place = slots_.try_emplace(id).first;
@@ -154,6 +161,7 @@ Status ScheduleTable::Set(const ScheduleId& id, const Definition& definition, Wa
     slot.was_set_late = fresh.was_set_late;
     slot.set_again = false;
     slot.rewound_from = kNoTick;
+    slot.call = call;
     NoteChange(place);
     return absl::OkStatus();
   }
@@ -415,6 +423,8 @@ void ScheduleTable::Erase(Place place) {
 void ScheduleTable::Advance(Place place) {
   Slot& slot = place->second;
   slot.PassSent();
+  if (slot.call.has_value() && slot.oldest() == kNoTick) ended_calls_.push_back(*slot.call);
+  if (ended_calls_.size() > kEndedCallsMax) ended_calls_.pop_front();
   slot.ForgetFailures();
   failing_.erase(slot.number);
   slot.oldest() == kNoTick ? Erase(place) : NoteChange(place);

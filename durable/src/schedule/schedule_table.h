@@ -14,6 +14,7 @@
 #define QUERN_DURABLE_SRC_SCHEDULE_SCHEDULE_TABLE_H_
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -75,7 +76,8 @@ class ScheduleTable {
   // Have the contracts of the functions in quern/schedules.h. Set() of a wake-up entry ignores the
   // definition, and makes the answer to a wake-up that is under way void.
   Status Set(const ScheduleId& id, const Definition& definition, WallTime now,
-             const std::optional<RunningTick>& by = std::nullopt);
+             const std::optional<RunningTick>& by = std::nullopt,
+             std::optional<uint64_t> call = std::nullopt);
   void Cancel(const ScheduleId& id);
   Status SetPaused(const ScheduleId& id, bool paused, WallTime now);
 
@@ -158,6 +160,7 @@ class ScheduleTable {
   delivery::WallOffset wall_;  // at the last call of Next()
   DueQueue queue_;
   SettledTicks settled_;
+  std::deque<uint64_t> ended_calls_;  // of the latest delays that have had their tick
 };
 
 }  // namespace quern::schedule

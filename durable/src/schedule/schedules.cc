@@ -15,8 +15,11 @@
 #include "quern/runtime/internal/cron_days.h"
 #include "quern/runtime/internal/cron_steps.h"
 #include "quern/runtime/internal/grain_access.h"
+#include "quern/runtime/internal/handler_access.h"
+#include "quern/runtime/internal/reminders.h"
 #include "quern/runtime/internal/system_access.h"
-#include "schedule/schedule_table.h"
+#include "quern/runtime/random.h"
+#include "schedule/checks.h"
 #include "schedule/shard_protocol.h"
 #include "schedule/wake_up.h"
 
@@ -79,8 +82,14 @@ Status Change(const char* verb, const Ref<ScheduledApi>& receiver, std::string_v
       std::string(verb) + " the schedule \"" + shown + "\" of " + receiver.path(), status);
 }
 
+// A request of a grain for its own schedules follows the changes that the grain has made before.
+Status FlushOwnChanges(const Target& target) {
+  return internal::HasOwnRecord(target.id.receiver()) ? internal::FlushReminders() : Status();
+}
+
 // Both a schedule and the kind of the shards may be missing. A listing tells them apart.
 Status SetPaused(const Target& target, bool paused) {
+  if (Status flushed = FlushOwnChanges(target); !flushed.ok()) return flushed;
   Status status = target.shard.Ask(PauseRequest{target.id, paused});
   if (!absl::IsNotFound(status)) return Explained(status);
   const Status listed = target.shard.Ask(ListRequest{target.id, /*same_receiver=*/true}).status();
@@ -136,11 +145,6 @@ StatusOr<bool> VisitShard(const Ref<ShardApi>& shard, ListRequest request, const
   }
 }
 
-}  // namespace
-
-// It is part of a save, which a stop does not cancel.
-namespace {
-
 // A home rule may tie the shard to a datacenter that is lost. The shard would only have passed the request on to
 // the home of a global grain, which has failed over.
 Status SendSet(const Ref<ShardApi>& shard, const SetRequest& request, const AskOptions& options) {
@@ -160,11 +164,51 @@ Status SendSet(const Ref<ShardApi>& shard, const SetRequest& request, const AskO
   return Explained(HomeShardAt(system, *home, number).Ask(request, options));
 }
 
+// It is part of a save, which a stop does not cancel.
+constexpr AskOptions kWithinASave{.reentrancy = Reentrancy::kStash, .uninterruptible = true};
+
+Status SendReminder(System& system, const GrainId& grain, const internal::ReminderChange& change) {
+  const Ref<ShardApi> shard = ShardAt(system, ShardNumberOf(grain));
+  if (change.cancels) {
+    return Explained(shard.Ask(CancelRequest{{grain.kind, grain.key, change.name}}, kWithinASave));
+  }
+  const StatusOr<SetRequest> request = RequestOf(grain, change);
+  return request.ok() ? SendSet(shard, *request, kWithinASave) : request.status();
+}
+
+// Adds the change of a grain's own schedule to its next save; `request` is null for a cancellation. Returns
+// false if the caller has to send it. A workflow orders its schedule and its save by itself.
+StatusOr<bool> JoinSave(const Target& target, const SetRequest* request) {
+  const GrainId grain = target.id.receiver();
+  System& system = *internal::SystemOf(*target.shard.cell());
+  if (!internal::HasOwnRecord(grain) || internal::IsWorkflowKind(system, grain.kind)) return false;
+  if (const internal::HarmlessCalls harmless; absl::IsNotFound(ContactShards(system))) {
+    return NotHosted();
+  }
+  internal::ReminderChange change{target.id.name, /*cancels=*/request == nullptr};
+  if (request != nullptr) {
+    const WallTime now = system.clock().WallNow();
+    if (auto rule = CheckNewDefinition(request->definition, now); !rule.ok()) return rule.status();
+    SetRequest saved{.definition = request->definition, .by = request->by};
+    // The systems of a test draw the same random numbers, so the grain and the time take part.
+    if (saved.definition.timing.kind == Timing::kAfter) {
+      saved.call = internal::RandomOf(system).Next() ^
+                   StableHash(grain, static_cast<uint64_t>(Nanoseconds(now)));
+    }
+    DerivedCodec<SetRequest>::Encode(saved, &change.request);
+  }
+  StatusOr<bool> staged = internal::StageReminder(
+      std::move(change), {std::to_string(ShardNumberOf(grain)), &SendReminder, &ArrangeWakeUp});
+  if (staged.value_or(true)) return staged;
+  if (Status flushed = internal::FlushReminders(); !flushed.ok()) return flushed;
+  return false;
+}
+
 }  // namespace
 
 Status SetWakeUp(System& system, const GrainId& grain) {
   return SendSet(ShardAt(system, ShardNumberOf(grain)), {.id = {grain.kind, grain.key}},
-                 {.reentrancy = Reentrancy::kStash, .uninterruptible = true});
+                 kWithinASave);
 }
 
 void SetWakeUpThen(System& system, const GrainId& grain, Duration timeout,
@@ -187,12 +231,15 @@ Status SetSchedule(const Ref<ScheduledApi>& receiver, std::string_view name, con
     Status valid = schedule::CheckDefinition(request.definition).status();
     if (valid.ok()) valid = internal::CheckCronSteps(when.timing().cron);
     if (valid.ok()) valid = internal::CheckCronDays(when.timing().cron);
-    return valid.ok() ? schedule::SendSet(target.shard, request, {}) : valid;
+    const StatusOr<bool> joined = valid.ok() ? schedule::JoinSave(target, &request) : valid;
+    return joined.value_or(true) ? joined.status() : schedule::SendSet(target.shard, request, {});
   });
 }
 
 Status CancelSchedule(const Ref<ScheduledApi>& receiver, std::string_view name) {
   return schedule::Change("cancel", receiver, name, [](const schedule::Target& target) {
+    const StatusOr<bool> joined = schedule::JoinSave(target, nullptr);
+    if (joined.value_or(true)) return joined.status();
     return schedule::Explained(target.shard.Ask(schedule::CancelRequest{target.id}));
   });
 }
@@ -212,6 +259,9 @@ Status ResumeSchedule(const Ref<ScheduledApi>& receiver, std::string_view name) 
 StatusOr<std::vector<ScheduleInfo>> ListSchedules(const Ref<ScheduledApi>& receiver) {
   const StatusOr<schedule::Target> target = schedule::TargetOf(receiver);
   if (!target.ok()) return delivery::Prefixed("list schedules", target.status());
+  if (Status flushed = schedule::FlushOwnChanges(*target); !flushed.ok()) {
+    return delivery::Prefixed("list schedules", flushed);
+  }
   std::vector<ScheduleInfo> all;
   const StatusOr<bool> visited = schedule::VisitShard(
       target->shard, {target->id, /*same_receiver=*/true}, [&](const ScheduleInfo& info) {

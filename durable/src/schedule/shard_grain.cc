@@ -105,6 +105,14 @@ class ShardGrain : public Grain<ShardApi> {
     RouteWhenLoaded(PagesFor(request.id), request, std::move(reply));
   }
 
+  void On(const internal::RepeatReminder& repeated, Deferred<void> reply) {
+    const auto& [kind, key, change] = repeated;
+    if (change.cancels) return On(CancelRequest{{kind, key, change.name}}, std::move(reply));
+    const StatusOr<SetRequest> request = RequestOf({kind, key}, change);
+    if (request.ok()) return On(*request, std::move(reply));
+    reply.Answer(request.status());
+  }
+
   void On(const PauseRequest& request, Deferred<void> reply) {
     RouteWhenLoaded(PagesFor(request.id), request, std::move(reply));
   }
@@ -241,7 +249,8 @@ class ShardGrain : public Grain<ShardApi> {
 
   void Serve(const SetRequest& request, Deferred<void> reply) {
     Status status = pager_.MakeRoom(1);
-    if (status.ok()) status = table_.Set(request.id, request.definition, Now().wall, request.by);
+    if (status.ok())
+      status = table_.Set(request.id, request.definition, Now().wall, request.by, request.call);
     AnswerWhenStored(status, std::move(reply));
   }
 

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "quern/runtime/internal/reminders.h"
 #include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/protocol.h"
 #include "quern/runtime/system.h"
@@ -26,6 +27,8 @@ struct SetRequest {
   ScheduleId id = {};
   Definition definition = {};
   std::optional<RunningTick> by = {};  // if the handler of a tick of this schedule sets it
+  std::optional<uint64_t> call =
+      {};  // identifies a delay, so that a repeated request does not begin it anew
 };
 struct CancelRequest {
   ScheduleId id = {};
@@ -59,10 +62,23 @@ struct AdoptRequest {
 struct Poll {};
 using PolledApi = Protocol<void(Poll)>;
 
-struct ShardApi : Protocol<void(SetRequest), void(CancelRequest), void(PauseRequest),
-                           Listing(ListRequest), void(Poll), void(AdoptRequest)> {
+struct ShardApi
+    : Protocol<void(SetRequest), void(CancelRequest), void(PauseRequest), Listing(ListRequest),
+               void(Poll), void(AdoptRequest), void(internal::RepeatReminder)> {
   static constexpr std::string_view kKind = kShardKind;
 };
+
+static_assert(internal::RepeatReminderApi::kKind == kShardKind);
+
+// Returns the request of a change that does not cancel.
+inline StatusOr<SetRequest> RequestOf(const GrainId& grain,
+                                      const internal::ReminderChange& change) {
+  SetRequest request;
+  if (Status read = DerivedCodec<SetRequest>::Decode(change.request, &request); !read.ok())
+    return read;
+  request.id = {grain.kind, grain.key, change.name};
+  return request;
+}
 
 inline Ref<ShardApi> ShardAt(System& system, size_t number) {
   return system.Grain<ShardApi>(std::to_string(number));

@@ -11,6 +11,7 @@ void Slot::Restore(Entry entry) {
   definition = std::move(entry.definition);
   next = WallTimeOf(entry.next);
   paused = entry.paused;
+  call = entry.call;
   was_set_late = entry.was_set_late.value_or(false);
   owed = std::move(entry.owed);
   std::erase_if(owed, [](const OwedTicks& run) { return run.first <= 0 || run.until < run.first; });
@@ -26,6 +27,7 @@ Entry Slot::ToEntry(const ScheduleId& id) const {
   Entry entry{id, definition, Nanoseconds(next), paused};
   if (!blame.to_park.ok()) entry.parks = Nanoseconds(sent);
   entry.owed = owed;
+  entry.call = call;
   if (was_set_late) entry.was_set_late = true;
   if (blame.since != kNoTick) entry.refused_since = Nanoseconds(blame.since);
   if (rewound_from != kNoTick) entry.rewound_from = Nanoseconds(rewound_from);

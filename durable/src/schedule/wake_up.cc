@@ -32,16 +32,19 @@ bool SeesStoreOf(System& system, const Ref<ShardApi>& shard, const GrainId& grai
 }
 
 bool IsPolled(System& system, const GrainId& grain) {
-  const Ref<ShardApi> shard = ShardAt(system, kWakingShard);
-  if (!SeesStoreOf(system, shard, grain)) return false;
-  std::atomic<bool>& made = system.Service<PollerContact>().made;
-  if (made) return true;
-  const AskOptions in_a_save{.reentrancy = Reentrancy::kStash, .uninterruptible = true};
-  if (shard.Ask(Poll{}, in_a_save).ok()) made = true;
-  return made;
+  return SeesStoreOf(system, ShardAt(system, kWakingShard), grain) && ContactShards(system).ok();
 }
 
 }  // namespace
+
+Status ContactShards(System& system) {
+  std::atomic<bool>& made = system.Service<PollerContact>().made;
+  if (made) return absl::OkStatus();
+  const AskOptions in_a_save{.reentrancy = Reentrancy::kStash, .uninterruptible = true};
+  Status polled = ShardAt(system, kWakingShard).Ask(Poll{}, in_a_save);
+  if (polled.ok()) made = true;
+  return polled;
+}
 
 StatusOr<bool> ArrangeWakeUp(System& system, const GrainId& grain, bool in_commit) {
   if (in_commit && IsPolled(system, grain)) return true;

@@ -18,6 +18,11 @@ class System;
 
 namespace quern::schedule {
 
+// Returns OK if a shard has ever answered this System, and otherwise the result of asking one. Suspends; no
+// further handler of the caller begins.
+//   NOT_FOUND  No node hosts schedules.
+Status ContactShards(System& system);
+
 // Stores the entry. Fails as SetSchedule() does. Suspends; no further handler of the caller begins.
 Status SetWakeUp(System& system, const GrainId& grain);
 

@@ -8,6 +8,7 @@
 #include "cell/held_message.h"
 #include "memory/thread_blocks.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/handler_ending.h"
 #include "quern/runtime/event_stream.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/interrupted_tell.h"
@@ -335,6 +336,7 @@ void ReportFailedTell(const Envelope& envelope, const Status& status) {
     return;  // the message was stashed, forwarded or declared unhandled
   turn->NoteFailure(status);
   FailHandlerSpan(*turn, status);
+  if (turn->ending != nullptr) turn->ending->failed = true;
   // The handler was cancelled and reports it: that is no failure.
   const bool stops =
       turn->cancelled || turn->cell->StopRequested() || turn->cell->services().stopping();

@@ -316,6 +316,7 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
     why = RunCounted(turn, envelope, thunk, CountedCall(*this, message, *envelope, is_due), false);
   } else {
     why = RunMessage(turn, envelope, thunk, object_.self());
+    EndHandler(turn, why != nullptr);
     acceptance_.NoteHandled();
     if (why != nullptr) kind_->calls->Fail(message);
   }
@@ -326,8 +327,7 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
   if (!tick || kind_->options.ticks_keep_active) idleness_.NoteMessage(turn.worker->now());
   if (why != nullptr) LogFailure(*this, *why);
   if (!object_.state_lost().ok()) return EndAlone(turn, object_.state_lost());
-  if (why != nullptr) return EndAlone(turn, *why);
-  return TurnResult::kContinue;
+  return why != nullptr ? EndAlone(turn, *why) : TurnResult::kContinue;
 }
 
 void Activation::Reject(Turn& turn, Envelope* envelope, bool fenced) {
@@ -348,7 +348,7 @@ void Activation::Reject(Turn& turn, Envelope* envelope, bool fenced) {
                                                              Thunk thunk, CountedCall call,
                                                              bool for_state) {
   const auto run = [&](CountedCall& first) { return RunWrapped(turn, envelope, first); };
-  return HandlerChain(*this, thunk, call, for_state).Run(*envelope, run);
+  return HandlerChain(*this, thunk, call, for_state).Run(turn, *envelope, run);
 }
 
 MailboxCell::Failed Activation::RunWrapped(Turn& turn, Envelope* envelope, CountedCall& call) {

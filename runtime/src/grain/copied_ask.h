@@ -11,6 +11,7 @@
 
 #include "codec/own_layout.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/handler_ending.h"
 
 namespace quern::internal {
 
@@ -66,7 +67,12 @@ class CopiedAsk final : public Completion {
     FinishReply(&original_);
   }
 
-  void Done() override {}
+  void Done() override {
+    ScheduledTurn* const turn = CurrentScheduledTurn();
+    if (turn != nullptr && turn->ending != nullptr && turn->envelope == &original_) {
+      RunHandlerEnding(*turn, envelope_, /*is_last=*/false);
+    }
+  }
   bool ReadsCauses() const override { return true; }
   bool MarksHandlerErrors() const override { return true; }
 

@@ -49,6 +49,8 @@ class CountedCall {
   static void Run(void* erased, Envelope* envelope, Context& context);
   // Call it once, also if Run() was not called or has thrown.
   void End(bool has_thrown) const;
+  // Returns true if it counts an ask that has not got a value.
+  bool has_failed() const { return activation_ != nullptr && outcome_ == Outcome::kFailed; }
 
  private:
   enum class Outcome : uint8_t { kFailed, kSucceeded, kLater };

@@ -13,6 +13,7 @@
 #include "grain/filtered_call.h"
 #include "grain/keyed_call.h"
 #include "grain/worker_ask.h"
+#include "messaging/handler_ending.h"
 
 namespace quern::internal {
 
@@ -39,7 +40,7 @@ class HandlerChain {
 
   // Links the chain, and passes its first link to `run`, which handles and ends the envelope.
   template <typename RunLink>
-  Thrown Run(const Envelope& envelope, const RunLink& run) {
+  Thrown Run(Turn& turn, const Envelope& envelope, const RunLink& run) {
     const GrainKind& kind = activation_.kind();
     const bool tick = IsTick(envelope);
     Thrown why;
@@ -57,6 +58,7 @@ class HandlerChain {
       is_for_worker ? call_.Wrap(&WorkerAsk::Run, &ask_) : call_.Wrap(ask_.handler, ask_.self);
       why = run(call_);
     }
+    EndHandler(turn, why != nullptr || call_.has_failed());
     if (!tick && !ask_.counted) activation_.acceptance().NoteHandled();
     call_.End(/*has_thrown=*/why != nullptr);
     return why;

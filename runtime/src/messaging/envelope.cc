@@ -8,6 +8,7 @@
 #include "messaging/ask_outcome.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/handler_ending.h"
 #include "messaging/handler_error.h"
 #include "messaging/held_reply.h"
 #include "messaging/route_load.h"
@@ -120,6 +121,11 @@ bool TryToClearDeferred(Envelope* envelope, uint32_t* state, uint32_t bits) {
   HoldReply(gate, ask, first_effect);
 }
 
+[[gnu::noinline]] void FinishReplyAfterEnding(Envelope* ask, ScheduledTurn& turn) {
+  RunHandlerEnding(turn, ask, /*is_last=*/true);
+  FinishReply(ask);
+}
+
 Envelope* MakeIn(void* memory, const Signature& signature, uint16_t index_hint,
                  EnvelopeShape shape) {
   auto* envelope = ::new (memory) Envelope(&signature, index_hint, shape);
@@ -209,7 +215,11 @@ const Status& StatusInSlot(const void* slot) {
 // Each ask passes here, so the usual path calls no other function.
 void FinishReply(Envelope* envelope) {
   const Worker* const worker = Worker::Current();
-  const ScheduledTurn* const turn = worker == nullptr ? nullptr : worker->turn();
+  ScheduledTurn* const turn = worker == nullptr ? nullptr : worker->turn();
+  if (turn == nullptr || turn->output == nullptr) return envelope->ask().completion->Done();
+  if (turn->ending != nullptr && envelope == turn->envelope) [[unlikely]] {
+    return FinishReplyAfterEnding(envelope, *turn);
+  }
   if (OutputGate* const gate = ClosedGateOf(turn); gate != nullptr) [[unlikely]] {
     return FinishReplyAtGate(envelope, *turn, *gate);
   }

@@ -15,6 +15,7 @@ set(record_hdrs
     include/quern/runtime/internal/map_part.h
     include/quern/runtime/internal/record_part.h
     include/quern/runtime/internal/release_check.h
+    include/quern/runtime/internal/reminders.h
     include/quern/runtime/stored_map.h)
 set(record_srcs
     src/record/event_log.cc
@@ -27,6 +28,7 @@ set(record_srcs
     src/record/record_part.cc
     src/record/record_transaction.cc
     src/record/record_value.cc
+    src/record/reminder_part.cc
     src/record/sender_rows.cc
     src/record/source_marks.cc
     src/record/state.cc

@@ -59,6 +59,7 @@ Status PartSet::Load() {
   if (!content.marks.empty() || content.parts.contains(kMarksPart)) marks();
   if (!content.replies.empty() || content.parts.contains(kRepliesPart)) replies();
   if (content.parts.contains(kSendersPart)) senders();
+  if (content.parts.contains(kRemindersPart)) reminders();
   if (content.outbox.has_value() && !Has(kOutboxPart)) {
     return NeedsNewerProgram(
         "its state was saved by a StateWithOutbox, and this program has a State without an Outbox: "

@@ -11,6 +11,7 @@
 #include "cell/turn.h"
 #include "quern/runtime/fiber_sync.h"
 #include "record/new_events.h"
+#include "record/reminder_part.h"
 #include "record/sender_rows.h"
 #include "record/source_marks.h"
 #include "record/stored_replies.h"
@@ -34,6 +35,8 @@ class PartSet {
   SenderRows& senders() { return Own(senders_); }
   StoredReplies& replies() { return Own(replies_); }
   NewEvents& events();
+  ReminderPart& reminders() { return Own(reminders_); }
+  bool has_reminders() const { return reminders_ != nullptr; }
   bool StoresReplyOf(const Envelope* envelope) const {
     return replies_ != nullptr && replies_->Runs(envelope);
   }
@@ -82,6 +85,7 @@ class PartSet {
   std::unique_ptr<SenderRows> senders_;
   std::unique_ptr<StoredReplies> replies_;
   std::unique_ptr<NewEvents> events_;
+  std::unique_ptr<ReminderPart> reminders_;
   Status mistake_;
   bool has_members_ = false;
   bool updates_ = false;

@@ -61,7 +61,7 @@ Status Record::Load(RecordHost& host, ClaimedState claimed) {
   is_blank_ = !claimed.exists;
   const bool has_replies = host.options().keep_replies != Duration::zero() ||
                            !content.replies.empty() || content.parts.contains(kRepliesPart);
-  keeps_value_ = parts_.has_members() || has_replies;
+  keeps_value_ = parts_.has_members() || has_replies || content.parts.contains(kRemindersPart);
   may_lack_wake_up_ = !claimed.keeps_rows && claimed.claim.epoch.home_term != 0;
   image_.set_keeps_rows(claimed.keeps_rows);
   queue_.Open(host, std::move(claimed.claim), content.events.last);
@@ -70,6 +70,7 @@ Status Record::Load(RecordHost& host, ClaimedState claimed) {
   if (loaded.ok()) loaded = value_->Load();
   if (!keeps_value_ && !value_->LacksLayout(content.value)) std::exchange(content.value, {});
   if (loaded.ok() && has_replies) NoteRepliesDue();
+  if (loaded.ok() && parts_.has_reminders()) loaded = parts_.reminders().OnWake(/*is_busy=*/false);
   return loaded;
 }
 
@@ -282,7 +283,7 @@ StatusOr<bool> Record::OnWake(const WakeState& wake) {
     if (Status removed = parts_.replies().RemoveExpired(); !removed.ok()) return removed;
     NoteRepliesDue();  // this wake-up may have come early
   }
-  if (!parts_.has_members() || host() == nullptr) return true;
+  if ((!parts_.has_members() && !parts_.has_reminders()) || host() == nullptr) return true;
   // The wake-up of a grain that keeps adding work stays, so that its saves need no further write.
   const bool is_busy = wake.may_end && std::exchange(has_new_work_, false);
   for (RecordPart* part : std::vector(parts_.all())) {

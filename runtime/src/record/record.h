@@ -44,6 +44,9 @@ class Record {
   // Returns true if it is claimed, and the store has only a tombstone.
   bool is_blank() const { return is_blank_; }
 
+  // Lets a part commit alone from the save on that is being collected.
+  void KeepValue() { keeps_value_ = true; }
+
   RecordValue& value() { return *value_; }
   PartSet& parts() { return parts_; }
   RecordImage& image() { return image_; }

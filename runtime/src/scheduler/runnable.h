@@ -28,6 +28,7 @@ namespace quern::internal {
 
 class CallKeys;
 class Environment;
+struct HandlerEnding;
 class OutputGate;
 class Runnable;
 class Scheduler;
@@ -57,6 +58,7 @@ struct ScheduledTurn {
   uint64_t first_held_save = 0;
   // Set while a handler runs under an idempotency key. Its calls then count as HandlerEffects::asked().
   CallKeys* keys = nullptr;
+  HandlerEnding* ending = nullptr;  // owned; null between the handlers
 };
 
 // Returns the running turn, or null on a plain thread and on a worker outside of a turn.

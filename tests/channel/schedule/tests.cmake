@@ -1,6 +1,6 @@
 quern_cc_test(
   NAME quern_schedule_rows_test
-  SRCS schedule/clock_steps_test.cc schedule/pager_test.cc schedule/wake_up_scan_test.cc schedule/wake_up_test.cc
+  SRCS schedule/clock_steps_test.cc schedule/pager_test.cc schedule/unsaved_work_test.cc schedule/wake_up_scan_test.cc schedule/wake_up_test.cc
   DEPS quern::channel_actors quern::runtime_testing absl::flat_hash_map absl::strings
   TIMEOUT 120)
 if(NOT TARGET quern_node_testing)
