@@ -81,6 +81,7 @@ quern_cc_library(
     src/state/mirror_repair.cc
     src/state/reconciliation.cc
     src/state/record_rows.cc
+    src/state/work_notes.cc
   DEPS quern::cluster
   PRIVATE_DEPS quern::support quern::datacenter_proto quern::cluster_proto)
 quern_unit(quern_datacenter records COLD src/registry src/relay src/home src/node)

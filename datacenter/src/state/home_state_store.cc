@@ -57,6 +57,7 @@ class HomeStateStore::Impl final : public HistoryStore {
     metrics_ = MirrorMetrics::Of(system);
     metrics_->Set([this] { return stats(); });
     if (!context_.has_value()) return;
+    system.Service<quern::internal::OwedWakeUpsSlot>().Set(context_->owed_wake_ups);
     // The System may outlive this object, whose executor then drops the request.
     system.Service<quern::internal::StateCopies>().Set(
         [this, executor = context_->executor](const CopyEraser::Request& request,

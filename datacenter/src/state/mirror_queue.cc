@@ -3,12 +3,16 @@
 #include <algorithm>
 
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/record_format.h"
 #include "quern/support/backoff.h"
 
 namespace quern::datacenter {
 namespace {
 
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
+// A copy waits so long for the wake-up entry that its grain has asked for.
+constexpr Duration kWakeUpPatience = std::chrono::seconds(1);
+constexpr Duration kWakeUpLookEvery = std::chrono::milliseconds(10);
 
 std::pair<SaveVersion, Epoch> RankOf(const MirrorQueue::Copy& copy) {
   return {*copy.record.version, copy.epoch};
@@ -128,7 +132,7 @@ void MirrorQueue::Begin(const Attempt& attempt) {
   }
   if (copy.found) return Read(attempt);
   if (known == known_.end() || known->second.epoch > copy.epoch) return Claim(attempt);
-  Write(attempt, known->second.revision);
+  AwaitWakeUp(attempt, known->second.revision);
 }
 
 // A stale read shows a lower version, so it can only cause a claim that was not needed.
@@ -149,7 +153,8 @@ void MirrorQueue::Claim(const Attempt& attempt) {
     if (absl::IsAborted(state.status())) return Confirm(attempt, state.status());
     if (!state.ok()) return End(attempt, state.status());
     const HomeRecord there = HomeRecord::Decode(state->exists, state->snapshot);
-    if (there.version < attempt.copy->record.version) return Write(attempt, state->claim.revision);
+    if (there.version < attempt.copy->record.version)
+      return AwaitWakeUp(attempt, state->claim.revision);
     Remember(state->claim, *there.version);
     End(attempt, Outcome::kPresent);
   };
@@ -164,6 +169,28 @@ void MirrorQueue::Confirm(const Attempt& attempt, const Status& refusal) {
   };
   context_.FindGlobal(attempt.copy->id, kMirrorTimeout,
                       context_.executor->Wrap<StatusOr<StoredState>>(read));
+}
+
+// The node that has saved a state that was found may have crashed before its entry was stored. A flush does not
+// wait for a shard, which ends when its home moves.
+void MirrorQueue::AwaitWakeUp(const Attempt& attempt, uint64_t revision) {
+  const Copy& copy = *attempt.copy;
+  const auto debt = context_.owed_wake_ups->Find(copy.id);
+  if ((!debt.has_value() && !copy.found) || !quern::internal::WakeUpOf(copy.record.snapshot)) {
+    return Write(attempt, revision);
+  }
+  const Entry& entry = entries_.at(copy.id);
+  if (debt.has_value() && debt->under_way && entry.waiters.empty() &&
+      context_.Now() - entry.since < kWakeUpPatience) {
+    context_.executor->PostAfter(kWakeUpLookEvery,
+                                 [this, attempt, revision] { AwaitWakeUp(attempt, revision); });
+    return;
+  }
+  notes_.Add(copy.id, [this, attempt, revision, debt](const Status& noted) {
+    if (!noted.ok()) return End(attempt, noted);
+    if (debt.has_value()) context_.owed_wake_ups->Settle(attempt.copy->id, debt->number, true);
+    Write(attempt, revision);
+  });
 }
 
 void MirrorQueue::Write(const Attempt& attempt, uint64_t revision) {

@@ -5,6 +5,8 @@
 // epoch of its activation, which fails after any later activation has claimed it. And it writes only
 // over a lower SaveVersion. So a copy may be repeated at any time, by any node.
 //
+// A record with waiting work is copied only after its wake-up is stored.
+//
 // Executor only, except for stats().
 
 #ifndef QUERN_DATACENTER_SRC_STATE_MIRROR_QUEUE_H_
@@ -26,6 +28,7 @@
 
 #include "state/home_record.h"
 #include "state/state_context.h"
+#include "state/work_notes.h"
 
 namespace quern::datacenter {
 
@@ -93,6 +96,7 @@ class MirrorQueue {
   void Read(const Attempt& attempt);
   void Claim(const Attempt& attempt);
   void Confirm(const Attempt& attempt, const Status& refusal);
+  void AwaitWakeUp(const Attempt& attempt, uint64_t revision);
   void Write(const Attempt& attempt, uint64_t revision);
   void End(const Attempt& attempt, const StatusOr<Outcome>& outcome);
 
@@ -100,6 +104,7 @@ class MirrorQueue {
   void Publish();
 
   StateContext& context_;
+  WorkNotes notes_{context_};
   std::map<GrainId, Entry> entries_;
   std::set<std::pair<Time, GrainId>> due_;  // the entries that are not running
   std::multiset<Time> ages_;                // Entry::since of each entry

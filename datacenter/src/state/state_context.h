@@ -11,6 +11,7 @@
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/datacenter/global_plane_health.h"
 #include "quern/datacenter/home_state_store.h"
+#include "quern/runtime/internal/owed_wake_ups.h"
 #include "quern/runtime/internal/store_front.h"
 #include "quern/support/scoped_executor.h"
 
@@ -63,6 +64,8 @@ struct StateContext {
   // their refused writes.
   StateStore& copies;
   std::shared_ptr<const GlobalPlaneHealth> health;  // null, or set before the first claim
+  const std::shared_ptr<quern::internal::OwedWakeUps> owed_wake_ups =
+      std::make_shared<quern::internal::OwedWakeUps>();
 };
 
 }  // namespace quern::datacenter

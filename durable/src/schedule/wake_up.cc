@@ -1,10 +1,14 @@
 #include "schedule/wake_up.h"
 
 #include <atomic>
+#include <memory>
+#include <optional>
 #include <string>
 
+#include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/runtime/internal/event_log.h"
 #include "quern/runtime/internal/grain_access.h"
+#include "quern/runtime/internal/owed_wake_ups.h"
 #include "quern/runtime/internal/system_access.h"
 #include "schedule/shard_protocol.h"
 
@@ -35,6 +39,15 @@ bool IsPolled(System& system, const GrainId& grain) {
   return SeesStoreOf(system, ShardAt(system, kWakingShard), grain) && ContactShards(system).ok();
 }
 
+// Returns null unless a mirror sees to the wake-up of the calling grain. Its lists need the first shard.
+std::shared_ptr<internal::OwedWakeUps> MirrorOf(System& system, const GrainId& grain) {
+  const GrainPlacement* const placement = internal::PlacementOf(system, grain.kind);
+  if (placement == nullptr || placement->home_state != HomeState::kMirrored) return nullptr;
+  const std::optional<internal::OwnActivation> own = internal::OwnActivation::Get();
+  if (!own.has_value() || own->epoch().home_term == 0 || !IsPolled(system, grain)) return nullptr;
+  return system.Service<internal::OwedWakeUpsSlot>().Get();
+}
+
 }  // namespace
 
 Status ContactShards(System& system) {
@@ -48,6 +61,12 @@ Status ContactShards(System& system) {
 
 StatusOr<bool> ArrangeWakeUp(System& system, const GrainId& grain, bool in_commit) {
   if (in_commit && IsPolled(system, grain)) return true;
+  if (const auto owed = MirrorOf(system, grain)) {
+    const uint64_t debt = owed->Add(grain);
+    SetWakeUpThen(system, grain, kScheduleShardCallEvery,
+                  [owed, grain, debt](const Status& set) { owed->Settle(grain, debt, set.ok()); });
+    return false;
+  }
   if (Status set = SetWakeUp(system, grain); !set.ok()) return set;
   return false;
 }

@@ -28,7 +28,7 @@ Status SetWakeUp(System& system, const GrainId& grain);
 
 // Prepares the first save with work. `in_commit` says that the save has a wake-up. Returns true if that
 // suffices; only the first calls in a System ask a shard for this. Otherwise it is SetWakeUp(), and returns
-// false.
+// false. A mirrored grain does not wait for the entry, because its mirror does.
 StatusOr<bool> ArrangeWakeUp(System& system, const GrainId& grain, bool in_commit);
 
 }  // namespace quern::schedule

@@ -292,6 +292,51 @@ TEST_F(OutboxFailoverTest, ADatacenterWithANewControlPlaneInheritsTheCopy) {
   EXPECT_THAT(Booked(), ElementsAre(1, 2, 2));
 }
 
+TEST_F(OutboxFailoverTest, TheFirstMessageDoesNotWaitForTheGlobalStore) {
+  ASSERT_THAT(till(kWest).Ask(GetCount{}), IsOk());
+  cluster_.RunFor(2s);
+  cluster_.StallGlobalStore();
+
+  EXPECT_THAT(till(kWest).Ask(Sell{}, 100ms), IsOkAndHolds(1));
+  cluster_.Heal();
+
+  EXPECT_TRUE(cluster_.RunUntil([&] { return Booked() == UpTo(1); }));
+}
+
+TEST_F(OutboxFailoverTest, AMessageWhoseNodeCrashesBeforeItsWakeUpIsStoredArrivesWithoutACall) {
+  ASSERT_THAT(till(kWest).Ask(GetCount{}), IsOk());
+  cluster_.RunFor(2s);
+  open_ = false;
+  cluster_.CutFromGlobalStore("west");
+  ASSERT_THAT(till(kWest).Ask(Sell{}), IsOk());
+  cluster_.Crash(kWest);
+  cluster_.Heal();
+  cluster_.Restart(kWest);
+  open_ = true;
+
+  cluster_.RunFor(2min);
+
+  const std::vector<int64_t> booked = Booked();
+  EXPECT_EQ(booked, UpTo(till(kWest).Ask(GetCount{}).value()));
+}
+
+TEST_F(OutboxFailoverTest, ACopyWhoseEntryHasFailedIsWokenInTheSuccessor) {
+  ASSERT_THAT(till(kWest).Ask(GetCount{}), IsOk());
+  cluster_.RunFor(2s);
+  open_ = false;
+  cluster_.CutFromGlobalStore("west");
+  ASSERT_THAT(till(kWest).Ask(Sell{}), IsOk());
+  cluster_.RunFor(6s);
+  cluster_.Heal();
+  cluster_.RunFor(3s);
+  cluster_.CrashDatacenter("west");
+  open_ = true;
+
+  cluster_.RunFor(2min);
+
+  EXPECT_EQ(Booked(), UpTo(1));
+}
+
 // The last sale fits only after one of the new stream is confirmed, which waits for a write.
 TEST_F(OutboxFailoverTest, ASaveThatWaitsForRoomLetsTheNewStreamBegin) {
   open_ = false;
