@@ -38,6 +38,7 @@ quern_cc_library(
     src/home/succession.cc
     src/node/global_store_check.cc
     src/node/global_store_note.cc
+    src/node/erasure_port.cc
     src/node/node.cc
     src/node/node_options.cc
     src/node/schedule_port.cc

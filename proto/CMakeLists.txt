@@ -3,6 +3,7 @@ quern_proto_library(NAME cluster_proto SRCS quern/cluster/v1/ask_batch.proto que
                     quern/cluster/v1/datacenter_lookup.proto quern/cluster/v1/fitness.proto quern/cluster/v1/name.proto DEPS quern::wire_proto)
 quern_proto_library(NAME lock_proto COLD SRCS quern/cluster/v1/lock.proto)
 quern_proto_library(NAME datacenter_proto COLD SRCS quern/datacenter/v1/datacenter.proto quern/datacenter/v1/home.proto
+                    quern/datacenter/v1/erase.proto
                     quern/datacenter/v1/inspect.proto
                     quern/datacenter/v1/topic_relay.proto
                     quern/datacenter/v1/relay.proto

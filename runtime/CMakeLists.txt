@@ -118,6 +118,7 @@ quern_cc_library(
     src/logger/logger.cc
     ${format_srcs}
     ${state_srcs}
+    src/state/erased_states.cc
   DEPS absl::status absl::statusor
   PRIVATE_DEPS absl::strings absl::synchronization absl::time PkgConfig::XXHASH)
 
@@ -188,12 +189,14 @@ quern_cc_library(
     include/quern/runtime/internal/spawn.h
     include/quern/runtime/internal/state_table.h
     include/quern/runtime/internal/await_result.h
+    include/quern/runtime/internal/erased_states.h
     include/quern/runtime/internal/erasure.h
     include/quern/runtime/internal/handler_end.h
     include/quern/runtime/internal/history_reads.h
     include/quern/runtime/internal/numbered_keys.h
     include/quern/runtime/internal/grain_access.h
     include/quern/runtime/internal/reply_expiry.h
+    include/quern/runtime/internal/remote_erasures.h
     include/quern/runtime/internal/state_copies.h
     include/quern/runtime/internal/owed_wake_ups.h
     include/quern/runtime/internal/wake_up_users.h

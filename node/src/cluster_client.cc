@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "options/default_name.h"
+#include "quern/channel/erasure/internal/serve.h"
 #include "quern/cluster/client.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/remoting/internal/address.h"
@@ -58,6 +59,7 @@ class ClusterClient::Impl {
     auto system = System::Start(options_.system);
     if (!system.ok()) return system.status();
     system_ = *std::move(system);
+    internal::RefuseErasures(*system_);
     cluster::ClientOptions client;
     client.cluster_id = options_.cluster;
     client.client_id = options_.name;

@@ -311,7 +311,7 @@ TEST_F(StartChecksTest, ARenamedDatacenterIsRefusedWithoutADataFolder) {
   const std::string refusal = Try(options);
 
   EXPECT_THAT(refusal, HasSubstr("the state of the datacenter eu, which does not run"));
-  options.accept_loss = {IdIn(refusal, "QUERN_ACCEPT_LOSS=")};
+  options.accept_loss = {IdIn(refusal, "QUERN_ACCEPT_LOSS=").substr(0, 12)};
   EXPECT_EQ(Try(options), "OK");
 }
 

@@ -473,6 +473,47 @@ TEST_P(ErasureRulesTest, ItNeedsNeitherSchedulesNorAState) {
   EXPECT_EQ(ListStates(*catalog_, {.kind = "user"}).value().size(), 0);
 }
 
+TEST_P(ErasureRulesTest, ItFailsWhileItsSchedulesHaveNoHost) {
+  ASSERT_THAT(SetSchedule(user(), "a", When::After(2h), {.data = kMarker}), IsOk());
+  Start(/*with_schedules=*/false);
+
+  EXPECT_THAT(EraseNow(), StatusIs(Code::kFailedPrecondition, HasSubstr("HostSchedules()")));
+  Start();
+
+  EXPECT_THAT(EraseNow(), IsOk());
+  EXPECT_EQ(Found(), "");
+}
+
+TEST_P(ErasureTest, AnOlderBackupBringsNoErasedContentBackButANewerOneIsWhole) {
+  const auto restore = [&](const std::string& backup) {
+    store_.Crash();
+    system_.reset();
+    std::istringstream in(backup);
+    ASSERT_THAT(ImportStates(in, *catalog_, {.replace = true}), IsOk());
+    Start();
+  };
+  ASSERT_THAT(AskWithKey(1, Fill{kMarker, 40}), IsOk());
+  ASSERT_THAT(user("8").Ask(Fill{"other", 0}), IsOk());
+  ASSERT_THAT(SetSchedule(user(), "a", When::After(2h), {.data = kMarker}), IsOk());
+  ASSERT_THAT(SetSchedule(user("8"), "a", When::After(2h)), IsOk());
+  std::ostringstream older;
+  ASSERT_THAT(ExportStates(*catalog_, older), IsOk());
+  ASSERT_THAT(EraseNow(), IsOk());
+
+  for (int repetition = 0; repetition < 2; ++repetition) restore(older.str());
+
+  EXPECT_EQ(Found(), "");
+  EXPECT_THAT(user("8").Ask(Show{}), IsOkAndHolds("other0"));
+  EXPECT_EQ(ListSchedules(user("8")).value().size(), 1);
+  ASSERT_THAT(user().Ask(Fill{"back", 0}), IsOk());
+  ASSERT_THAT(SetSchedule(user(), "b", When::After(2h)), IsOk());
+  std::ostringstream newer;
+  ASSERT_THAT(ExportStates(*catalog_, newer), IsOk());
+  restore(newer.str());
+  EXPECT_THAT(user().Ask(Show{}), IsOkAndHolds("back0"));
+  EXPECT_EQ(ListSchedules(user()).value().size(), 1);
+}
+
 TEST_P(ErasureRulesTest, WrongTargetsAreRefused) {
   EXPECT_THAT(EraseNow("usr"), StatusIs(Code::kNotFound, HasSubstr("erase usr/7")));
   EXPECT_THAT(EraseNow("quern.schedules"), StatusIs(Code::kInvalidArgument));

@@ -7,6 +7,7 @@
 #include "quern/cluster/internal/restore_note.h"
 #include "quern/datacenter/global_state_catalog.h"
 #include "quern/runtime/internal/description_place.h"
+#include "quern/runtime/internal/erased_states.h"
 #include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/imported_work.h"
 #include "quern/runtime/internal/record_format.h"
@@ -238,8 +239,12 @@ class Restoration {
     if (!status.ok()) return status;
     Store& store = to_.states();
     const bool is_one_write = store.replaces_atomically() && !global_;
+    const auto erased = quern::internal::ErasedStates::In(
+        [&](const RecordVisitor& visit) { return store.ForEach(visit); });
+    if (!erased.ok()) return erased.status();
     RecordSource states = [&](const RecordVisitor& save) {
-      Status saved = records(IsOfGrains)(quern::internal::JoinRows(save));
+      Status saved = erased->Filter(records(IsOfGrains), /*adds_missing=*/true,
+                                    quern::internal::JoinRows(save));
       for (const StoredState& kind : contents_.descriptions) {
         if (saved.ok() && is_one_write) saved = save(kind);
       }

@@ -1,5 +1,6 @@
 // `quern erase`: removes the stored content of a grain.
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -28,7 +29,7 @@ The nodes must allow changes (QUERN_ADMIN_WRITABLE=yes).
 )";
 
 // Repeats the request in the datacenters other than that of `total`, and adds their counts to it. One that
-// fails does not keep the others from it.
+// fails does not keep the others from it. A node of the previous version erases only in its own datacenter.
 Status EraseElsewhere(Session& session, const v1::EraseRequest& request, v1::EraseResponse& total) {
   session.set_datacenter("");
   v1::DatacentersRequest all;
@@ -37,7 +38,9 @@ Status EraseElsewhere(Session& session, const v1::EraseRequest& request, v1::Era
   if (Status listed = session.Call("Datacenters", all, &known); !listed.ok()) return listed;
   Status result;
   for (const v1::Datacenter& datacenter : known.datacenters()) {
+    const auto& deleted = request.deleted_datacenters();
     if (datacenter.name() == total.datacenter()) continue;
+    if (std::find(deleted.begin(), deleted.end(), datacenter.name()) != deleted.end()) continue;
     if (datacenter.state() == "inactive" || datacenter.state() == "registered") {
       v1::Unanswered& stopped = *total.add_unanswered();
       stopped.set_node(datacenter.name() + "/");
@@ -67,7 +70,10 @@ int RunErase(std::vector<std::string> arguments) {
   Session session("erase", kEraseHelp, /*features=*/0);
   session.line().Add("KIND/KEY", request.mutable_target());
   session.line().Add("--datacenter", "NAME", "the datacenter whose grain is meant", &datacenter);
+  std::vector<std::string> deleted;
+  session.line().Add("--deleted-datacenter", "NAME", "one whose stores you have deleted", &deleted);
   if (const std::optional<int> code = session.Parse(std::move(arguments))) return *code;
+  for (const std::string& name : deleted) request.add_deleted_datacenters(name);
 
   session.set_datacenter(datacenter);
   v1::EraseResponse response;

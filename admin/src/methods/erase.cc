@@ -18,7 +18,9 @@ Status EraseGrain(const Call& call, const v1::EraseRequest& request, v1::EraseRe
   const GrainId id(target.substr(0, slash), target.substr(slash + 1));
   if (Status valid = id.Validate(); !valid.ok()) return valid;
   call.NoteChange(target, "erase");  // an attempt that fails may have changed something, too
-  const StatusOr<Erased> erased = Erase(call.node.system, id, {.timeout = call.timeout});
+  const auto& deleted = request.deleted_datacenters();
+  const EraseOptions options{call.timeout, {deleted.begin(), deleted.end()}};
+  const StatusOr<Erased> erased = Erase(call.node.system, id, options);
   if (!erased.ok()) return erased.status();
   response.set_node(call.node.name);
   response.set_datacenter(call.node.facts.datacenter);

@@ -7,6 +7,7 @@
 
 #include "home/global_plane_check.h"
 #include "home/loss_watch.h"
+#include "node/erasure_port.h"
 #include "node/extension.h"
 #include "node/global_store_note.h"
 #include "node/node_options.h"
@@ -180,6 +181,8 @@ class NodeImpl : public Node {
  private:
   // Executor only.
   void ConnectSchedules() {
+    ConnectErasures(system_.Service<quern::internal::RemoteErasures>(), *finder_,
+                    homes_->context());
     auto& slot = system_.Service<quern::internal::ScheduleHomesSlot>();
     slot.SetTies([rule = options_.home](const GrainId& grain) {
       const StatusOr<std::string> home = HomeByRule(rule, grain);

@@ -11,10 +11,12 @@ namespace quern::datacenter {
 void CopyEraser::Start(bool is_mirrored, const Done& done) const {
   if (!request_.is_owner) {
     return ClearWorkingCopy(
-        [done](const Status& cleared) { done(absl::IsAborted(cleared) ? Status() : cleared); });
+        context_.executor->Wrap<Status>([self = *this, done](const Status& cleared) {
+          cleared.ok() || absl::IsAborted(cleared) ? self.FindFormerRecord(done) : done(cleared);
+        }));
   }
   const Done then = context_.executor->Wrap<Status>([self = *this, done](const Status& status) {
-    status.ok() ? self.EmptyFormerRecord(done) : done(status);
+    status.ok() ? self.EmptyFormerRecord(WithoutTerm(self.request_.epoch), done) : done(status);
   });
   // A kind that is not mirrored may have been.
   is_mirrored ? queue_.Flush(request_.epoch.home_term, then) : ClearWorkingCopy(then);
@@ -30,9 +32,24 @@ void CopyEraser::ClearWorkingCopy(const Done& done) const {
               context_.executor->Wrap<StatusOr<ClaimedState>>(claimed));
 }
 
+// No activation here has an epoch for it, so it is claimed under its own one.
+void CopyEraser::FindFormerRecord(const Done& done) const {
+  const auto found = context_.executor->Wrap<StatusOr<StoredState>>(
+      [self = *this, done](const StatusOr<StoredState>& former) {
+        if (!former.ok() || !former->exists) return done(former.status());
+        self.EmptyFormerRecord(former->epoch, done);
+      });
+  cluster::ControlPlane* const plane = context_.options.own_plane;
+  if (plane != nullptr) {
+    return cluster::FindStoredState(*plane, context_.options.cluster, request_.id, Left(), found);
+  }
+  if (stores_.catalog != nullptr) return stores_.catalog->Find(request_.id, Left(), found);
+  EmptyFormerRecord(Epoch(), done);
+}
+
 // The record stays as moved, so a kind that stops being global still looks at the global one. A save without
 // rows deletes those.
-void CopyEraser::EmptyFormerRecord(const Done& done) const {
+void CopyEraser::EmptyFormerRecord(const Epoch& epoch, const Done& done) const {
   const auto claimed = [self = *this, done](const StatusOr<ClaimedState>& state) {
     if (!state.ok()) return done(state.status());
     const HomeRecord former = HomeRecord::Decode(state->exists, state->snapshot);
@@ -45,8 +62,7 @@ void CopyEraser::EmptyFormerRecord(const Done& done) const {
     self.own().Save(state->claim, std::move(empty), self.Left(),
                     [done](const StatusOr<StateClaim>& saved) { done(saved.status()); });
   };
-  own().Claim(request_.id, WithoutTerm(request_.epoch), Left(),
-              context_.executor->Wrap<StatusOr<ClaimedState>>(claimed));
+  own().Claim(request_.id, epoch, Left(), context_.executor->Wrap<StatusOr<ClaimedState>>(claimed));
 }
 
 }  // namespace quern::datacenter

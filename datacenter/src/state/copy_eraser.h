@@ -7,6 +7,7 @@
 #include <functional>
 #include <utility>
 
+#include "quern/cluster/internal/stored_grains.h"
 #include "quern/runtime/internal/state_copies.h"
 #include "state/mirror_queue.h"
 #include "state/state_context.h"
@@ -18,15 +19,20 @@ class CopyEraser {
   using Request = quern::internal::StateCopies::Request;
   using Done = std::function<void(const Status&)>;
 
-  CopyEraser(StateContext& context, MirrorQueue& queue, Request request)
-      : context_(context), queue_(queue), request_(std::move(request)) {}
+  CopyEraser(StateContext& context, MirrorQueue& queue, Request request,
+             cluster::internal::StoredGrains::Stores stores)
+      : context_(context),
+        queue_(queue),
+        request_(std::move(request)),
+        stores_(std::move(stores)) {}
 
   // Calls `done` once, on any thread.
   void Start(bool is_mirrored, const Done& done) const;
 
  private:
   void ClearWorkingCopy(const Done& done) const;
-  void EmptyFormerRecord(const Done& done) const;
+  void FindFormerRecord(const Done& done) const;
+  void EmptyFormerRecord(const Epoch& epoch, const Done& done) const;
 
   StateStore& own() const { return *context_.options.own; }
   Duration Left() const { return request_.deadline - context_.Now(); }
@@ -34,6 +40,7 @@ class CopyEraser {
   StateContext& context_;
   MirrorQueue& queue_;
   Request request_;
+  cluster::internal::StoredGrains::Stores stores_;
 };
 
 }  // namespace quern::datacenter

@@ -60,10 +60,11 @@ class HomeStateStore::Impl final : public HistoryStore {
     system.Service<quern::internal::OwedWakeUpsSlot>().Set(context_->owed_wake_ups);
     // The System may outlive this object, whose executor then drops the request.
     system.Service<quern::internal::StateCopies>().Set(
-        [this, executor = context_->executor](const CopyEraser::Request& request,
-                                              const std::function<void(Status)>& done) {
-          executor->Post([this, request, done] {
-            CopyEraser(*context_, mirror_->queue(), request)
+        [this, &system, executor = context_->executor](const CopyEraser::Request& request,
+                                                       const std::function<void(Status)>& done) {
+          const auto& stores = system.Service<cluster::internal::StoredGrains>().stores();
+          executor->Post([this, request, stores, done] {
+            CopyEraser(*context_, mirror_->queue(), request, stores)
                 .Start(IsMirrored(request.id.kind), done);
           });
         });
@@ -199,7 +200,9 @@ void HomeStateStore::Impl::ComeBack(const ClaimedState& state, Time deadline, co
                                  std::string(stored.status().message())),
           Reason::kStorageUnavailable));
     }
-    switch (HomeRecord::Decode(stored->exists, stored->snapshot).content) {
+    const HomeRecord global = HomeRecord::Decode(stored->exists, stored->snapshot);
+    const bool is_erased = quern::internal::HasOnlyErasure(global.snapshot);
+    switch (is_erased ? HomeRecord::Content::kCleared : global.content) {
       case HomeRecord::Content::kState:
         return done(MovedAway(state.claim.id));
       case HomeRecord::Content::kCleared:

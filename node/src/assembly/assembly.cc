@@ -4,6 +4,7 @@
 
 #include "assembly/subscription_lock.h"
 #include "options/settings.h"
+#include "quern/channel/erasure/internal/serve.h"
 #include "quern/channel/limits.h"
 #include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/channel/system_channels.h"
@@ -65,6 +66,7 @@ void PrepareSystem(System& system, const ClusterNodeOptions& options,
   UseDurableStore(system, queues);
   system.topics().SetNameClaims(SubscriptionLocks(system));
   if (options.home != nullptr) system.Service<ForeignStores>().NoteHomeRule();
+  ServeErasures(system);
   if (has_global_states) system.Service<ScheduleHomesSlot>().Enable();
   if (options.stop_handler_timeout > kFeedFinishTimeout) {
     system.Service<SystemChannels>().SetFeedFinishTimeout(options.stop_handler_timeout);

@@ -258,6 +258,7 @@ Status Record::Erase(const Envelope* eraser) {
   const auto erase_replies = [&] {
     replies.EraseRecent(eraser);
     image_.Scrub();
+    image_.NoteErasure(host()->WallNow());
   };
   changes.push_back({&replies, {std::cref(erase_replies)}});
   RecordValue::Encoded value;

@@ -32,6 +32,7 @@ constexpr std::string_view kRuntimeMarkPrefix = "quern.";
 // Says that the data are empty, or only the Marks of a cleared value. An older program keeps it while it
 // saves other data, so its number is their checksum.
 constexpr char kMarkOfCleared[] = "quern.cleared";
+constexpr char kMarkOfErasure[] = "quern.erased";
 constexpr char kMarkOfLastEvent[] = "quern.events.last";
 constexpr std::pair<const char*, uint64_t EventNumbers::*> kMarksOfEvents[] = {
     {kMarkOfLastEvent, &EventNumbers::last},
@@ -87,6 +88,7 @@ uint64_t TakeRuntimeMarks(RecordContent& content) {
     content.replies.append(mark->first, kMarkOfReplies.size());
     if (!content.replies.empty() && !content.replies.ends_with(',')) content.replies += ',';
   }
+  content.erased = take(kMarkOfErasure);
   return take(kMarkOfCleared);
 }
 
@@ -124,7 +126,7 @@ StatusOr<bool> FoldPart(const std::string& name, std::vector<StoredRow> rows,
 
 bool RecordContent::empty() const {
   return !value.has_bytes() && events.last == 0 && replies.empty() && parts.empty() &&
-         !OutboxHasWork(outbox);
+         !OutboxHasWork(outbox) && erased == 0;
 }
 
 StatusOr<RecordContent> DecodeRecord(StateSnapshot snapshot) {
@@ -164,6 +166,7 @@ StateSnapshot EncodeRecord(const RecordContent& content, StoredValue value) {
       if (content.events.*number != 0) snapshot.marks.emplace(name, content.events.*number);
     }
   }
+  if (content.erased != 0) snapshot.marks[kMarkOfErasure] = content.erased;
   if (!content.replies.empty()) {
     snapshot.marks.emplace(std::string(kMarkOfReplies) + content.replies, 1);
   }
@@ -184,10 +187,22 @@ StateSnapshot EncodeRecord(const RecordContent& content, StoredValue value) {
 
 bool IsReservedMark(std::string_view source) {
   if (!source.starts_with(kRuntimeMarkPrefix)) return false;
-  return source == kMarkOfCleared || source.starts_with(kMarkOfReplies) ||
-         source.starts_with(kMarksOfHomes) ||
+  return source == kMarkOfCleared || source == kMarkOfErasure ||
+         source.starts_with(kMarkOfReplies) || source.starts_with(kMarksOfHomes) ||
          std::ranges::any_of(kMarksOfEvents,
                              [&](const auto& mark) { return source == mark.first; });
+}
+
+uint64_t LastErasureOf(const StateSnapshot& snapshot) {
+  const auto mark = snapshot.marks.find(kMarkOfErasure);
+  return mark == snapshot.marks.end() ? 0 : mark->second;
+}
+
+bool HasOnlyErasure(const StateSnapshot& snapshot) {
+  if (LastErasureOf(snapshot) == 0) return false;
+  StatusOr<RecordContent> content = DecodeRecord(snapshot);
+  if (content.ok()) content->erased = 0;
+  return content.ok() && content->empty();
 }
 
 bool HasEvents(const StateSnapshot& snapshot) { return snapshot.marks.contains(kMarkOfLastEvent); }

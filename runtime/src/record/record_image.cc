@@ -1,6 +1,7 @@
 #include "record/record_image.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include <absl/strings/str_cat.h>
 
@@ -28,6 +29,13 @@ void RecordImage::SetNewEvents(std::vector<StoredEvent> events, uint64_t delete_
   QUERN_DCHECK(events_.empty());
   events_ = std::move(events);
   delete_events_to_ = delete_to;
+}
+
+// The time orders two erasures even if the record was deleted between them.
+void RecordImage::NoteErasure(WallTime now) {
+  const int64_t seconds = now.time_since_epoch() / std::chrono::seconds(1);
+  content_.erased =
+      std::max(content_.erased + 1, static_cast<uint64_t>(std::max<int64_t>(seconds, 0)));
 }
 
 const StoredPart& RecordImage::part(std::string_view name) const {

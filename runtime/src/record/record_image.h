@@ -42,6 +42,8 @@ class RecordImage {
 
   // Makes the next write leave no bytes that it replaces, and no row that a recent one hides.
   void Scrub() { scrubs_ = true; }
+  // Raises RecordContent::erased.
+  void NoteErasure(WallTime now);
 
   // Returns a page of the store with the recent changes. It may be empty although it has more.
   RowPage WithRecentChanges(const RowRange& range, RowPage stored) const;

@@ -13,6 +13,7 @@
 #include <absl/synchronization/mutex.h>
 #include <absl/synchronization/notification.h>
 
+#include "quern/runtime/internal/erased_states.h"
 #include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/imported_work.h"
 #include "quern/runtime/internal/kind_tables.h"
@@ -93,9 +94,14 @@ class StateWriter {
     return state.snapshot.rows.has_value() ? AddWithRows(state) : AddState(state);
   }
 
-  // Returns a visitor that adds the records of an export.
-  StateCatalog::Visitor Importer() {
-    return internal::JoinRows([this](const StoredState& state) { return Add(state); });
+  // Adds the records of an export, without the content of grains that the target has erased since.
+  Status Import(const internal::ErasedStates::Source& source) {
+    const auto erased = internal::ErasedStates::In(
+        [this](const StateCatalog::Visitor& visit) { return ForEachGrain(to_, options_, visit); });
+    if (!erased.ok()) return erased.status();
+    return erased->Filter(
+        source, /*adds_missing=*/options_.replace,
+        internal::JoinRows([this](const StoredState& state) { return Add(state); }));
   }
 
   // As Add(), for a record that is known to be a state.
@@ -413,7 +419,7 @@ StatusOr<ImportedStates> Import(std::istream& in, StateCatalog& to,
   internal::ImportNote note(to, options);
   StateWriter writer(to, options, *std::move(following));
   Status status = note.Begin();
-  if (status.ok()) status = input(writer.Importer());
+  if (status.ok()) status = writer.Import(input);
   StatusOr<ImportedStates> imported = writer.Finish(status);
   status = imported.status();
   // A state that the target has kept in place of that of the input may be an outdated one.
@@ -431,6 +437,7 @@ StatusOr<std::vector<StateSummary>> ListStates(StateCatalog& catalog,
                                                const StateTransferOptions& options) {
   std::vector<StateSummary> states;
   Status listed = ForEachGrain(catalog, options, [&](const StoredState& state) {
+    if (internal::HasOnlyErasure(state.snapshot)) return absl::OkStatus();
     states.push_back({state.id, state.snapshot.data.size(), ListedVersion(state.snapshot)});
     return absl::OkStatus();
   });

@@ -194,14 +194,47 @@ TEST_F(ClusterErasureTest, AFormerHolderErasesItsWorkingCopy) {
   ASSERT_THAT(user(1).Ask(Show{}), IsOkAndHolds(kMarker));
 
   ASSERT_THAT(EraseOn(1), IsOk());
-  EXPECT_EQ(Found(), "eu;");
-  for (int repetition = 0; repetition < 2; ++repetition) ASSERT_THAT(EraseOn(0), IsOk());
 
   EXPECT_EQ(Found(), "");
+  ASSERT_THAT(EraseOn(0), IsOk());
   ASSERT_THAT(cluster_->UndrainDatacenter("eu"), IsOk());
   ASSERT_THAT(cluster_->DrainDatacenter("us"), IsOk());
   cluster_->RunFor(30s);
   EXPECT_THAT(user().Ask(Move{"new"}), IsOkAndHolds("new"));
+}
+
+TEST_F(ClusterErasureTest, ItFailsUntilEachDatacenterHasAnsweredOrIsNamedAsDeleted) {
+  placement_.home_state = HomeState::kMirrored;
+  Start({"eu", "us"});
+  ASSERT_THAT(user().Ask(Move{kMarker}), IsOk());
+  ASSERT_THAT(cluster_->DrainDatacenter("eu"), IsOk());
+  ASSERT_THAT(cluster_->Stop(0), IsOk());
+  cluster_->RunFor(30s);
+
+  EXPECT_THAT(EraseOn(1).status().ToString(), ::testing::HasSubstr("eu may keep a copy"));
+  EXPECT_THAT(Erase(cluster_->system(1), {"user", "7"}, {.deleted_datacenters = {"eu"}}), IsOk());
+  EXPECT_EQ(Found(), "eu;");
+  cluster_->Restart(0);
+  cluster_->RunFor(30s);
+
+  EXPECT_THAT(EraseOn(1), IsOk());
+  EXPECT_EQ(Found(), "");
+}
+
+TEST_F(ClusterErasureTest, TheFormerRecordOfAnotherDatacenterIsErased) {
+  placement_.scope = GrainScope::kDatacenter;
+  Start({"eu", "us"});
+  ASSERT_THAT(user().Ask(Move{kMarker}), IsOk());
+  ASSERT_THAT(EraseOn(1), IsOk());
+  ASSERT_EQ(Found(), "eu;") << "each datacenter has a grain of its own";
+  ChangeTo({.scope = GrainScope::kGlobal});
+  ASSERT_THAT(user().Ask(Show{}), IsOkAndHolds(kMarker));
+  ASSERT_THAT(cluster_->DrainDatacenter("eu"), IsOk());
+  cluster_->RunFor(30s);
+
+  ASSERT_THAT(EraseOn(1), IsOk());
+
+  EXPECT_EQ(Found(), "");
 }
 
 TEST_F(ClusterErasureTest, TheRecordsOfEarlierPlacementsAreErased) {

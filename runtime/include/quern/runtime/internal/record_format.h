@@ -73,6 +73,7 @@ struct RecordContent {
   std::optional<std::string> outbox = {};  // its encoded lanes
   std::map<std::string, StoredPart, std::less<>> parts = {};
   std::optional<WallTime> wake_at = {};  // without `parts` it is not stored, and is read as 1970
+  uint64_t erased = 0;  // rises with each erasure of the grain, so it shows which copies are older
 };
 
 // Reads the snapshot of a record that exists. It is not trusted.
@@ -88,6 +89,11 @@ inline StateSnapshot EncodeRecord(const RecordContent& content) {
 
 // Returns true if a mark with this source would be taken for one of the runtime.
 bool IsReservedMark(std::string_view source);
+
+// Returns RecordContent::erased.
+uint64_t LastErasureOf(const StateSnapshot& snapshot);
+// Returns true if the record only says that its grain was erased.
+bool HasOnlyErasure(const StateSnapshot& snapshot);
 
 // Returns true if the grain has ever recorded an event.
 bool HasEvents(const StateSnapshot& snapshot);
