@@ -102,7 +102,7 @@ void ServeErasure(const RemoteErasures::Call& here, const HomeContext& context,
     reply(cluster::Pack(message));
   };
   here({*id, request.home_term(),
-        context.clock.Now() + std::chrono::milliseconds(request.timeout_ms())},
+        TimeAfter(context.clock.Now(), std::chrono::milliseconds(request.timeout_ms()))},
        context.executor->Wrap<StatusOr<RemoteErasures::Counts>>(answer));
 }
 

@@ -125,7 +125,8 @@ std::optional<Recurrence::Passed> Recurrence::PassedEarly(WallTime next, WallTim
     passed.last = Latest(passed.first, next - Duration(1));
   } else {
     const Duration span = std::max(span_, Duration::zero());
-    passed.first = repeats() ? next - (next - now - Duration(1)) / span * span : now + span;
+    passed.first =
+        repeats() ? next - (next - now - Duration(1)) / span * span : WallTimeAfter(now, span);
     if (kind_ == Timing::kEveryFrom) passed.first = std::max(passed.first, time_);
     passed.last = next - span;
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <utility>
 
 #include "messaging/envelope_extra.h"
 #include "messaging/handler_error.h"

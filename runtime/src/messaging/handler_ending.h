@@ -1,21 +1,13 @@
-// A HandlerEnding holds the steps of AtHandlerEnd(). The turn of their handler owns it. Owner only.
+// Runs the steps of AtHandlerEnd(). Owner only.
 
 #ifndef QUERN_RUNTIME_SRC_MESSAGING_HANDLER_ENDING_H_
 #define QUERN_RUNTIME_SRC_MESSAGING_HANDLER_ENDING_H_
 
-#include <utility>
-#include <vector>
-
 #include "quern/runtime/internal/envelope.h"
-#include "quern/runtime/internal/handler_end.h"
+#include "scheduler/handler_steps.h"
 #include "scheduler/runnable.h"
 
 namespace quern::internal {
-
-struct HandlerEnding {
-  std::vector<std::pair<const void*, HandlerEndStep>> steps;
-  bool failed = false;  // the handler of a tell has returned an error
-};
 
 // Runs the steps, of which the turn must have some, and returns their first error. Suspends.
 Status RunHandlerEnding(ScheduledTurn& turn, HandlerEnd end);
