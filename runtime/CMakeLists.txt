@@ -53,6 +53,7 @@ quern_cc_library(
     include/quern/runtime/internal/utf8.h
     include/quern/runtime/internal/schema_compounds.h
     include/quern/runtime/internal/schema_of.h
+    include/quern/runtime/internal/enum_names.h
     include/quern/runtime/internal/sender_epochs.h
     include/quern/runtime/internal/span_attributes.h
     include/quern/runtime/internal/start_thread.h
@@ -96,8 +97,11 @@ quern_cc_library(
     src/base/version.cc
     src/base/wake_batch.cc
     src/base/worker_io.cc
+    src/codec/declared_changes.cc
     src/codec/element_match.cc
+    src/codec/enum_check.cc
     src/codec/enum_map.cc
+    src/codec/field_match.cc
     src/codec/layout.cc
     src/codec/own_layout.cc
     src/codec/schema_names.cc
@@ -108,6 +112,7 @@ quern_cc_library(
     src/codec/value_writer.cc
     src/codec/wire_name.cc
     src/codec/wire_time.cc
+    src/description/former_names.cc
     src/json/json_field.cc
     src/json/json_shape.cc
     src/json/json_writer.cc
@@ -435,6 +440,7 @@ quern_cc_library(
     src/upkeep/json_refresh.cc
     src/upkeep/kind_upkeep.cc
     src/upkeep/release_check.cc
+    src/upkeep/waiting_work.cc
   DEPS quern::runtime_base
   PRIVATE_DEPS quern::fibers quern::support absl::flat_hash_set absl::strings absl::symbolize absl::synchronization absl::time Threads::Threads PkgConfig::XXHASH)
 # Boost enters a fiber's first function while it creates the fiber (fiber_fcontext.hpp, create_fiber2). AddressSanitizer would put that

@@ -47,6 +47,13 @@ struct Order {                      // message Order
 };
 }  // namespace shop
 
+struct Customer {
+  static constexpr std::string_view kQuernChanges = "renamed sum to cents, removed debt";
+  int64_t cents = 0;
+  int64_t bonus = 0;
+};
+static_assert(!quern::kChangesOf<Customer>.empty());
+
 struct Purchase {
   static constexpr std::string_view kQuernName = "shop.Order";  // unique within a system
   std::string item;

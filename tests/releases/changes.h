@@ -31,6 +31,8 @@ enum class Added : uint8_t { kOpen, kPaid };
 enum class Inserted : uint8_t { kOpen, kPaid };
 enum class Removed : uint8_t { kOpen, kHeld, kPaid };
 enum class Renamed : uint8_t { kOpen, kSent };
+enum class Replaced : uint8_t { kOpen, kSent };
+enum class Far : int16_t { kOpen = 200, kPaid };
 struct Bill {
   int64_t n = 0;
 };
@@ -61,6 +63,9 @@ struct FieldReplaced {
   int64_t a = 0;
   int64_t debt = 0;
 };
+struct FieldDropped {
+  int64_t debt = 0;
+};
 struct ValueAdded {
   Added stage = {};
 };
@@ -72,6 +77,12 @@ struct ValueRemoved {
 };
 struct ValueRenamed {
   Renamed stage = {};
+};
+struct ValueReplaced {
+  Replaced stage = {};
+};
+struct FarValueInserted {
+  Far stage = {};
 };
 struct ValueRetyped {
   Added stage = {};
@@ -88,6 +99,9 @@ struct WayRemoved {
 struct WayRenamed {
   std::variant<Card, Bill> by = {};
 };
+struct WayReplaced {
+  std::variant<Card, Coupon> by = {};
+};
 struct WayRetyped {
   std::variant<Card, int64_t> by = {};
 };
@@ -101,15 +115,19 @@ struct Order {
   std::optional<FieldRetyped> field_retyped = {};
   std::optional<FieldWidened> field_widened = {};
   std::optional<FieldReplaced> field_replaced = {};
+  std::optional<FieldDropped> field_replaced_and_declared = {};
   std::optional<ValueAdded> enumerator_added = {};
   std::optional<ValueInserted> enumerator_inserted = {};
   std::optional<ValueRemoved> enumerator_removed = {};
   std::optional<ValueRenamed> enumerator_renamed = {};
+  std::optional<ValueReplaced> enumerator_replaced = {};
+  std::optional<FarValueInserted> far_enumerator_inserted = {};
   std::optional<ValueRetyped> enumerator_retyped = {};
   std::optional<WayAdded> alternative_added = {};
   std::optional<WayInserted> alternative_inserted = {};
   std::optional<WayRemoved> alternative_removed = {};
   std::optional<WayRenamed> alternative_renamed = {};
+  std::optional<WayReplaced> alternative_replaced = {};
   std::optional<WayRetyped> alternative_retyped = {};
 };
 }  // namespace before
@@ -126,6 +144,8 @@ enum class Added : uint8_t { kOpen, kPaid, kLost };
 enum class Inserted : uint8_t { kOpen, kCancelled, kPaid };
 enum class Removed : uint8_t { kOpen, kPaid };
 enum class Renamed : uint8_t { kOpen, kShipped };
+enum class Replaced : uint8_t { kOpen, kLost };
+enum class Far : int16_t { kOpen = 200, kCancelled, kPaid };
 struct Invoice {
   int64_t n = 0;
 };
@@ -144,6 +164,7 @@ struct FieldRemoved {
   int64_t c = 0;
 };
 struct FieldRenamed {
+  static constexpr std::string_view kQuernChanges = "renamed sum to cents";
   int64_t a = 0;
   int64_t cents = 0;
 };
@@ -157,6 +178,10 @@ struct FieldReplaced {
   int64_t a = 0;
   int64_t bonus = 0;
 };
+struct FieldDropped {
+  static constexpr std::string_view kQuernChanges = "removed debt";
+  int64_t bonus = 0;
+};
 struct ValueAdded {
   Added stage = {};
 };
@@ -168,6 +193,12 @@ struct ValueRemoved {
 };
 struct ValueRenamed {
   Renamed stage = {};
+};
+struct ValueReplaced {
+  Replaced stage = {};
+};
+struct FarValueInserted {
+  Far stage = {};
 };
 struct ValueRetyped {
   std::string stage = {};
@@ -184,6 +215,9 @@ struct WayRemoved {
 struct WayRenamed {
   std::variant<Card, Invoice> by = {};
 };
+struct WayReplaced {
+  std::variant<Card, Cash, Pending> by = {};
+};
 struct WayRetyped {
   std::variant<Card, std::string> by = {};
 };
@@ -198,19 +232,35 @@ struct OrderWith {
   std::optional<FieldRetyped> field_retyped = {};
   std::optional<FieldWidened> field_widened = {};
   std::optional<Replaced> field_replaced = {};
+  std::optional<FieldDropped> field_replaced_and_declared = {};
   std::optional<ValueAdded> enumerator_added = {};
   std::optional<ValueInserted> enumerator_inserted = {};
   std::optional<ValueRemoved> enumerator_removed = {};
   std::optional<ValueRenamed> enumerator_renamed = {};
+  std::optional<ValueReplaced> enumerator_replaced = {};
+  std::optional<FarValueInserted> far_enumerator_inserted = {};
   std::optional<ValueRetyped> enumerator_retyped = {};
   std::optional<WayAdded> alternative_added = {};
   std::optional<WayInserted> alternative_inserted = {};
   std::optional<WayRemoved> alternative_removed = {};
   std::optional<WayRenamed> alternative_renamed = {};
+  std::optional<WayReplaced> alternative_replaced = {};
   std::optional<WayRetyped> alternative_retyped = {};
 };
 using Order = OrderWith<FieldReplaced>;
 }  // namespace after
+
+}  // namespace quern::changes_test
+
+template <>
+inline constexpr std::string_view quern::kChangesOf<quern::changes_test::after::Renamed> =
+    "renamed kSent to kShipped";
+template <>
+inline constexpr std::string_view
+    quern::kChangesOf<decltype(quern::changes_test::after::WayRenamed::by)> =
+        "renamed Bill to Invoice";
+
+namespace quern::changes_test {
 
 // One release writes a value, and the other one reads it.
 struct Reading {
@@ -236,6 +286,10 @@ inline const std::vector<Change> kChanges = {
                     {R"({"a":1,"c":3})", R"({"a":1,"b":9,"c":3})", "b", 9}},
   {"field_renamed", {R"({"a":1,"sum":2})", R"({"a":1,"cents":2})", "cents", 2},
                     {R"({"a":1,"cents":2})", R"({"a":1,"sum":2})", "sum", 2}},
+  {"field_replaced", {R"({"a":1,"debt":700})", "renamed debt to bonus", "bonus", 700},
+                     {R"({"a":1,"bonus":700})", "renamed bonus to debt", "debt", 700}},
+  {"field_replaced_and_declared", {R"({"debt":700})", R"({"bonus":0})", "bonus", 0},
+                                  {R"({"bonus":700})", R"({"debt":0})", "debt", 0}},
   {"field_retyped", {R"({"a":1})", "it was written as", "a", "1"},
                     {R"({"a":"1"})", "it was written as", "a", 1}},
   {"field_widened", {R"({"a":-1})", R"({"a":-1})", "a", -1},
@@ -248,6 +302,10 @@ inline const std::vector<Change> kChanges = {
                          {R"({"stage":"Paid"})", R"({"stage":"Paid"})", "stage", "Paid"}},
   {"enumerator_renamed", {R"({"stage":"Sent"})", R"({"stage":"Shipped"})", "stage", "Shipped"},
                          {R"({"stage":"Shipped"})", R"({"stage":"Sent"})", "stage", "Sent"}},
+  {"enumerator_replaced", {R"({"stage":"Sent"})", "renamed kSent to kLost", "stage", "Lost"},
+                          {R"({"stage":"Lost"})", "renamed kLost to kSent", "stage", "Sent"}},
+  {"far_enumerator_inserted", {R"({"stage":201})", R"({"stage":202})", "stage", 202},
+                              {R"({"stage":201})", "lacks its value kCancelled", "stage", 201}},
   {"enumerator_retyped", {R"({"stage":"Paid"})", "it was written as", "stage", "Paid"},
                          {R"({"stage":"Paid"})", "it was written as", "stage", "Paid"}},
   {"alternative_added", {R"({"by":{"Card":{"n":1}}})", R"({"by":{"Card":{"n":1}}})", "by.Card.n", 1},
@@ -258,13 +316,11 @@ inline const std::vector<Change> kChanges = {
                           {R"({"by":{"Cash":{"n":1}}})", R"({"by":{"Cash":{"n":1}}})", "by.Cash.n", 1}},
   {"alternative_renamed", {R"({"by":{"Bill":{"n":1}}})", R"({"by":{"Invoice":{"n":1}}})", "by.Invoice.n", 1},
                           {R"({"by":{"Invoice":{"n":1}}})", R"({"by":{"Bill":{"n":1}}})", "by.Bill.n", 1}},
+  {"alternative_replaced", {R"({"by":{"Coupon":{"n":1}}})", "renamed Coupon to Cash", "by.Cash.n", 1},
+                           {R"({"by":{"Cash":{"n":1}}})", "renamed Cash to Coupon", "by.Coupon.n", 1}},
   {"alternative_retyped", {R"({"by":{"option2":1}})", "it was written as", "by.option2", "1"},
                           {R"({"by":{"option2":"1"}})", "it was written as", "by.option2", 1}},
 };
-
-// Only the release between them shows that this is no rename.
-inline const Change kReplacedField = {
-    "field_replaced", {R"({"a":1,"debt":700})", "debt", "bonus", 700}, {"", "", "", {}}};
 
 // The types of the events of a kind. A reading names one as JSON does; its `field` is unused.
 namespace before {

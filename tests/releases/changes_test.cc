@@ -331,14 +331,4 @@ TEST_P(SwitchesTest, EachPlaceGivesTheRightValueOrNamesTheOption) {
 
 INSTANTIATE_TEST_SUITE_P(All, SwitchesTest, CellsOf(kSwitches), NamesOf(kSwitches));
 
-// Messages have no description, so replies, outboxes and queues cannot tell (docs/concepts/guarantees.md).
-TEST(ReplacedFieldTest, DataThatHasSleptThroughTheRemovalIsRefused) {
-  Releases releases(Program<Old>(/*reads=*/false));
-
-  auto seen = Hand<Old, New>(releases, kReplacedField.name, kReplacedField.forward, "Skipped");
-
-  for (const char* place : {"state", "snapshot", "event", "JSON", "projection"})
-    EXPECT_THAT(seen[place], AllOf(StartsWith("refused"), HasSubstr("debt"))) << place;
-}
-
 }  // namespace quern::changes_test

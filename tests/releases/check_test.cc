@@ -24,6 +24,11 @@ struct RenamedCustomer {
   std::string name = {};
   int64_t fax = 0;
 };
+struct DeclaredCustomer {
+  static constexpr std::string_view kQuernChanges = "renamed phone to fax";
+  std::string name = {};
+  int64_t fax = 0;
+};
 struct RetypedCustomer {
   std::string name = {};
   std::string phone = {};
@@ -87,8 +92,10 @@ TEST_P(CheckTest, ItListsRefusalsBesideARunningNodeAndChangesNothing) {
               "person: 1 state in .*\nNothing would be refused");
   EXPECT_EXIT(Check(OptionsFor<CustomerWithCity>()), ::testing::ExitedWithCode(0),
               "delayed: queries that name city");
-  EXPECT_EXIT(Check(OptionsFor<RenamedCustomer>()), ::testing::ExitedWithCode(0),
-              "renamed: it reads phone as fax");
+  EXPECT_EXIT(Check(OptionsFor<RenamedCustomer>()), ::testing::ExitedWithCode(1),
+              "refused: 1 of 1 states, such as ada: .*renamed phone to fax");
+  EXPECT_EXIT(Check(OptionsFor<DeclaredCustomer>()), ::testing::ExitedWithCode(0),
+              "Nothing would be refused");
   EXPECT_EXIT(Check(OptionsFor<RetypedCustomer>()), ::testing::ExitedWithCode(1),
               "refused: 1 of 1 states, such as ada: .*phone");
   EXPECT_EXIT(Check(elsewhere), ::testing::ExitedWithCode(2), "no stored state");

@@ -22,7 +22,18 @@ struct PurchasedWithName {
 struct Unheard {  // no History of this program has it
   int64_t cents = 0;
 };
+struct Nameless {
+  int64_t cents = 0;
+};
 
+}  // namespace quern::history_test
+
+template <>
+struct quern::Codec<quern::history_test::Nameless> : DerivedCodec<history_test::Nameless> {
+  static constexpr std::string_view kName = {};
+};
+
+namespace quern::history_test {
 namespace {
 
 struct TillApi : Protocol<void(Pay), void(Trim)> {
@@ -207,6 +218,19 @@ TEST_P(EventsTest, AProjectionThatWasRemovedOrRenamedAppliesNoEventTwice) {
     EXPECT_THAT(again.AwaitCaughtUp(*system_, kPatience), IsOk());
     EXPECT_EQ(Sum(), "100");
   }
+}
+
+const Projection kLedgerBeforeMain = Ledger<Bought>();
+
+TEST_P(EventsTest, AProjectionThatIsMadeBeforeMainGetsItsEvents) {
+  Book("a", {100});
+
+  EXPECT_EQ(Run(kLedgerBeforeMain), "100");
+}
+
+TEST_P(EventsTest, AnEventWithAnEmptyNameIsRefused) {
+  EXPECT_THAT(Ledger<Nameless>().Start(*system_),
+              StatusIs(Code::kInvalidArgument, HasSubstr("empty kName")));
 }
 
 TEST_P(EventsTest, SelectBindsItsValuesAndOnlyReads) {

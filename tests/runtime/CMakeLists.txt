@@ -44,6 +44,7 @@ quern_runtime_test(
 quern_runtime_test(
   NAME quern_runtime_codec_test
   SRCS
+    declared_changes_test.cc
     derived_codec_test.cc
     layout_test.cc
     library_types_codec_test.cc

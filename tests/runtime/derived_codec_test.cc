@@ -351,6 +351,11 @@ TEST(DerivedCodecTest, TheNameOnTheWireIsTheQualifiedNameOrTheGivenOne) {
   EXPECT_EQ(Codec<codec_shop::Point>::kName, "lib.Point");
 }
 
+// The variables of templates may be initialised after this one.
+const std::string name_before_main(Codec<codec_shop::Order>::kName);
+
+TEST(DerivedCodecTest, TheNameExistsBeforeMain) { EXPECT_EQ(name_before_main, "codec_shop.Order"); }
+
 struct Unnamed {};
 struct Named {
   static constexpr std::string_view kQuernName = "codec_test.Named";

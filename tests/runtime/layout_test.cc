@@ -88,13 +88,15 @@ TEST(LayoutTest, InsertedRemovedAndReorderedFieldsAreReadByName) {
 }
 
 struct Renamed {
+  static constexpr std::string_view kQuernChanges =
+      "renamed owner to holder, renamed cents to balance";
   std::string holder;
   int64_t limit = 0;
   int64_t balance = 0;
   int64_t appended = 3;
 };
 
-TEST(LayoutTest, ARenameInPlaceKeepsTheValue) {
+TEST(LayoutTest, ADeclaredRenameKeepsTheValue) {
   const Renamed read = Read<Renamed>(StoredBook()).value();
 
   EXPECT_EQ(std::tuple(read.holder, read.balance, read.appended), std::tuple("ann", 5000, 3));
@@ -114,7 +116,7 @@ struct Replaced {
 TEST(LayoutTest, AFieldThatMayHaveMovedUnderAnotherNameIsRefused) {
   EXPECT_THAT(Refusal<MovedAndRenamed>(StoredBook()),
               AllOf(HasSubstr("DATA_LOSS: cannot read the field cents of MovedAndRenamed"),
-                    HasSubstr("renamed to the field balance")));
+                    HasSubstr("renamed cents to balance")));
   // A string cannot be the removed number.
   EXPECT_EQ(Read<Replaced>(StoredBook()).value().cents, 5000);
 }

@@ -165,11 +165,14 @@ TEST_F(RefCodecTest, ARefToARouterLeadsToTheRouter) {
   EXPECT_EQ(copy.member.Ask(Name{}).value(), "one of two");
 }
 
+const std::string ref_name_before_main(quern::Codec<quern::Ref<MemberApi>>::kName);
+
 TEST_F(RefCodecTest, ARefMayBeAMessageItself) {
   static_assert(quern::HasCodec<quern::Ref<MemberApi>>);
   const auto ann = Spawn("ann");
 
   EXPECT_EQ(quern::Codec<quern::Ref<MemberApi>>::kName, "quern.Ref.member");
+  EXPECT_EQ(ref_name_before_main, "quern.Ref.member");
   EXPECT_EQ(Copied(system_, ann), ann);
 }
 

@@ -216,6 +216,7 @@ EXCEPTIONS = (
     Exception_("thread_local", "runtime/src/system/crash_reporter.cc", "a signal stack belongs to its thread"),
     Exception_("thread_local", "support/src/nats/tls_watch.cc", "OpenSSL does not say for which call it works"),
     Exception_("thread_local", "runtime/src/network/codec_scope.cc", "a scope in which no fiber suspends"),
+    Exception_("thread_local", "runtime/src/upkeep/release_check.cc", "a scope in which no fiber suspends"),
     Exception_("thread_local", "remoting/src/security/tls_session.cc", "a buffer that is used up before the next call"),
     Exception_("thread_local", "runtime/include/quern/runtime/internal/reused_memory.h", "a scope in which no fiber suspends"),
     Exception_("thread_local", "runtime/include/quern/runtime/internal/wake_batch.h", "it belongs to the thread, not to an actor"),

@@ -188,7 +188,8 @@ LayoutSchema::LayoutSchema(const Layout& layout, const Survey& survey)
       const Schema* part = field.has_node()
                                ? &nodes_[field.node]
                                : &parts_.emplace_back(SchemaOfLeaf(field.type, values));
-      if (field.enumerators != nullptr) names_[part] = {.enumerators = *field.enumerators};
+      if (field.enumerators != nullptr)
+        names_[part] = {.enumerators = field.enumerators->NearNames()};
       if (field.count != Layout::Count::kOne) {
         // Only a kContainer becomes a map, which would drop all but one value of a key.
         const SchemaKind many = values.repeats_key ? SchemaKind::kVector : SchemaKind::kContainer;

@@ -57,9 +57,12 @@ Status HostWorkflow(System& system, const WorkflowOptions& options = {}, Args...
     return workflow::ToBytes(
         internal::ReplySlot<typename Api::Result>(W(args...).Run(*input, flow)));
   };
-  const auto program = std::make_shared<const workflow::Program>(
-      workflow::Program{options.version, options.keep_result, Codec<typename Api::Input>::kName,
-                        workflow::HostApi<Api>::SignalNames(), run});
+  const auto program = std::make_shared<const workflow::Program>(workflow::Program{
+      options.version, options.keep_result, Codec<typename Api::Input>::kName,
+      workflow::HostApi<Api>::SignalNames(), run, &workflow::HostApi<Api>::TryDecode});
+  workflow::OfferRehearsal(
+      system, options.grain.kind.empty() ? std::string_view(Api::kKind) : options.grain.kind,
+      program);
   const StatusOr<GrainOptions> hosted = workflow::HostOptions(options.grain, *program);
   return hosted.ok() ? system.Host<workflow::HostGrain<Api>>(*hosted, program) : hosted.status();
 }

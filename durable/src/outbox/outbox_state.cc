@@ -3,12 +3,18 @@
 #include <optional>
 
 #include "outbox/outbox_part.h"
+#include "quern/runtime/internal/release_check.h"
 
 namespace quern::outbox {
 
 OutboxState::OutboxState(GrainBase* grain, std::vector<MessageType> types) {
   if (const std::optional<internal::OwnActivation> own = internal::OwnActivation::Get()) {
     part_ = std::make_unique<OutboxPart>(grain, *own, std::move(types));
+  } else {
+    std::vector<std::string> names;
+    names.reserve(types.size());
+    for (const MessageType& type : types) names.push_back(type.name);
+    internal::ReleaseCheck::NoteOutbox(std::move(names));
   }
 }
 

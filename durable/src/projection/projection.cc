@@ -38,6 +38,10 @@ Status CheckPlan(const internal::ProjectionPlan& plan) {
     return absl::InvalidArgumentError("its name must have 1 to 64 characters of a-z 0-9 . _ -");
   }
   if (Status valid = GrainId(options.kind, "key").Validate(); !valid.ok()) return valid;
+  if (std::ranges::count(plan.types, "") != 0) {
+    return absl::InvalidArgumentError(
+        "the Codec of one of its events has an empty kName: make it a constexpr std::string_view");
+  }
   if (options.batch_max == 0 || options.batch_max > kProjectionBatchMax) {
     return absl::InvalidArgumentError(
         absl::StrCat("batch_max must be from 1 to ", kProjectionBatchMax));

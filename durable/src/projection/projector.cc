@@ -159,10 +159,10 @@ class Projector : public Actor<Protocol<void(Advance)>> {
     }
     std::set<std::string_view> left_out;
     for (size_t i = 0; i < page.events.size(); ++i) {
-      const FeedEvent& entry = page.events[i];
+      FeedEvent& entry = page.events[i];
       Status checked;
       if (IsListed(entry)) {
-        checked = internal::CheckRenames(kind_, plan_->schemas, entry.event);
+        checked = internal::RestateEvent(kind_, plan_->schemas, entry.event);
       } else if (left_out.insert(entry.event.type).second) {
         checked = CheckLeftOut(*plan_, kind_, entry.event.type);
       }

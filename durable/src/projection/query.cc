@@ -64,14 +64,13 @@ StatusOr<JsonRows> FindInAll(System& system, const Sources& sources,
 Status PassRow(const JsonRow& row, const std::vector<internal::KindDescription>& kinds,
                const StateReader& reader, const AddRow& add,
                const std::function<bool(const void*)>& keeps) {
-  const StatusOr<internal::RecordContent> record = internal::DecodeRecord(row.state);
+  StatusOr<internal::RecordContent> record = internal::DecodeRecord(row.state);
   if (!record.ok()) return record.status();
   // A Journal has not saved its value since its kind got keep_json.
   if (record->events.replay != 0) return absl::OkStatus();
   for (const internal::KindDescription& kind : kinds) {
-    if (record->value.version < reader.migrates_below) break;
-    if (Status same = kind.CheckRenames(reader.schema, record->value.bytes); !same.ok())
-      return same;
+    const auto* schema = record->value.version < reader.migrates_below ? nullptr : reader.schema;
+    if (Status same = kind.Restate("", schema, record->value.bytes); !same.ok()) return same;
   }
   return add(row.place.key, record->value.version, record->value.bytes, keeps);
 }

@@ -31,7 +31,7 @@ std::vector<Bytes> Flow::RunSteps(const Call& call, std::optional<size_t> count,
       replay_.Try(positions[index], call.policy, std::bind_front(std::cref(work), index));
     }
   };
-  if (positions.size() > 1 && replay_.continues()) {
+  if (positions.size() > 1 && replay_.runs_steps()) {
     FiberGroup group;
     for (size_t i = 0; i < std::min(positions.size(), kWorkflowStepsAtOnceMax); ++i)
       group.Go(try_all);

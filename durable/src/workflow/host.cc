@@ -3,8 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/strings/str_cat.h>
+
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/helper_actor.h"
+#include "quern/runtime/internal/release_check.h"
 #include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
@@ -71,7 +75,34 @@ SpawnOptions RunnerOptions() {
   return {.dependencies = *marks};
 }
 
+// Returns why the program would stall a stored workflow, or fail to give its result.
+Status RehearseStored(System& system, const std::shared_ptr<const Program>& program,
+                      const GrainId& id, std::string_view bytes) {
+  const auto record = FromBytes<StatusOr<Record>>(std::string(bytes));
+  if (!record.ok()) return record.status();
+  if (record->stage == Stage::kEnded && record->result.code == 0) {
+    const Status read = program->try_decode("", record->result.bytes);
+    return read.ok() ? read
+                     : internal::Reworded(
+                           read, absl::StrCat("its result does not parse: ", read.message()));
+  }
+  if (!IsUnderWay(*record)) return absl::OkStatus();
+  Status runs = Replay(system, id, program, *record).Rehearse();
+  for (const Signal& signal : record->signals)
+    runs.Update(program->try_decode(signal.type, signal.bytes));
+  return runs.ok()
+             ? runs
+             : internal::Reworded(runs, absl::StrCat("the workflow would stall: ", runs.message()));
+}
+
 }  // namespace
+
+void OfferRehearsal(System& system, std::string_view kind, std::shared_ptr<const Program> program) {
+  auto& checking = system.Service<internal::CheckingSystem>();
+  if (!checking.is_set) return;
+  checking.value_checks[std::string(kind)] =
+      std::bind_front(RehearseStored, std::ref(system), std::move(program));
+}
 
 StatusOr<GrainOptions> HostOptions(GrainOptions options, const Program& program) {
   if (program.keep_result <= Duration::zero())

@@ -69,6 +69,18 @@ auto Replay::Send(const M& message) {
 
 void Replay::Run() {
   const HeaderScope not_of_the_caller{Headers()};  // a later run would lack them
+  RunCode();
+  if (end_.has_value() && !is_over_) Send(*end_).IgnoreError();
+  is_over_ = true;
+}
+
+Status Replay::Rehearse() {
+  is_rehearsal_ = true;
+  RunCode();
+  return end_.has_value() && end_->cause == End::kStalls ? end_->outcome.status() : Status();
+}
+
+void Replay::RunCode() {
   if (version_ > program_->version) {
     Stall(absl::StrCat("it has version ", version_, ", and this program knows only ",
                        program_->version));
@@ -77,8 +89,6 @@ void Replay::Run() {
   const auto result =
       continues() ? Guarded("Run()", [&] { return program_->run(input_, flow); }) : std::nullopt;
   if (result.has_value()) EndWith(End::kReturned, *result);
-  if (end_.has_value() && !is_over_) Send(*end_).IgnoreError();
-  is_over_ = true;
 }
 
 std::optional<Bytes> Replay::Guarded(const std::string& what,
@@ -122,7 +132,7 @@ Note Replay::NoteOf(uint32_t position, Bytes result) const {
 void Replay::Try(uint32_t position, const StepPolicy& policy,
                  const std::function<Bytes(const Attempt&)>& work) {
   const Entry& step = entry(position);
-  if (!continues() || step.has_ended || step.due > system_.clock().WallNow()) return;
+  if (!runs_steps() || step.has_ended || step.due > system_.clock().WallNow()) return;
   const Attempt attempt{absl::StrCat(id_, "-", position), static_cast<int>(step.failures) + 1};
   ++open_steps_;
   std::optional<Bytes> result =

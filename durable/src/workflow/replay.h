@@ -26,6 +26,9 @@ class Replay {
 
   // Runs the code, and reports its end. Call it in the handler of an actor. Suspends.
   void Run();
+  // Runs the code over the recorded entries, but neither runs a step nor reports anything. Any thread may call it.
+  //   FAILED_PRECONDITION  Run() would stall.
+  Status Rehearse();
   // Keeps it from running and recording further steps. It must precede the stop of that actor, whose errors are
   // not those of a step.
   void Interrupt() { is_over_ = true; }
@@ -43,6 +46,7 @@ class Replay {
   // Gives the call the next position. Stalls if another call is recorded there, or if none may begin now.
   uint32_t Expect(Entry call);
   const Entry& entry(uint32_t position) const { return entries_.at(position); }
+  bool runs_steps() const { return continues() && !is_rehearsal_; }
   bool continues() const { return !end_.has_value() && !is_over_; }
 
   // Makes an attempt if the step is due, and records its result. Suspends.
@@ -62,6 +66,7 @@ class Replay {
   Status Leave();
 
  private:
+  void RunCode();
   // Returns nothing if the function has stalled the workflow, or was unwound.
   std::optional<Bytes> Guarded(const std::string& what, const std::function<Bytes()>& function);
   void Store(Note note);
@@ -80,6 +85,7 @@ class Replay {
   uint32_t next_ = 0;
   int open_steps_ = 0;
   int leaves_ = 0;
+  bool is_rehearsal_ = false;
   std::optional<uint32_t> committing_;
   std::optional<End> end_;
   std::atomic<bool> is_over_{false};

@@ -67,7 +67,7 @@ void ReleaseReport::AddProgramsStore(std::vector<CheckedStore>& stores, const st
                                      StateStore& store) {
   if (auto* const catalog = dynamic_cast<StateCatalog*>(&store))
     return stores.push_back(CheckedStore::Of(name, *catalog));
-  out_ << "not checked: " << name << " is no StateCatalog, so it cannot be listed\n";
+  Skip(name + " is no StateCatalog, so it cannot be listed");
 }
 
 Status ReleaseReport::HostKinds() {
@@ -92,8 +92,13 @@ Status ReleaseReport::HostKinds() {
 }
 
 void ReleaseReport::Refuse(const std::string& text) {
-  ++refusals_;
+  verdict_.refuses = true;
   out_ << "  refused: " << text << "\n";
+}
+
+void ReleaseReport::Skip(const std::string& text) {
+  verdict_.is_incomplete = true;
+  out_ << "not checked: " << text << "\n";
 }
 
 Status ReleaseReport::CheckKind(const std::string& kind, const CheckedStore& store) {
@@ -103,7 +108,7 @@ Status ReleaseReport::CheckKind(const std::string& kind, const CheckedStore& sto
       ReleaseCheck::Begin(*system_, kind, DecodeDescription(description->snapshot));
   if (absl::IsNotFound(check.status())) return absl::OkStatus();
   if (!check.ok()) {
-    out_ << "not checked: " << kind << ": " << check.status().message() << "\n";
+    Skip(absl::StrCat(kind, ": ", check.status().message()));
     return absl::OkStatus();
   }
   Status read = store.for_each(kind, [&](const StoredState& state) {
@@ -120,14 +125,15 @@ Status ReleaseReport::CheckKind(const std::string& kind, const CheckedStore& sto
   out_ << kind << ": " << check->states() << (check->states() == 1 ? " state" : " states") << " in "
        << store.name << (description->exists ? "\n" : ", which has no description of the kind\n");
   for (const std::string& text : check->Refusals()) Refuse(text);
-  for (const std::string& text : check->Risks()) out_ << "  possible: " << text << "\n";
-  if (const std::string renames = check->Renames(); !renames.empty())
-    out_ << "  renamed: it reads " << renames << "\n";
+  for (const std::string& text : check->Risks()) {
+    verdict_.refuses = true;
+    out_ << "  possible: " << text << "\n";
+  }
   for (const std::string& text : check->Delays()) out_ << "  delayed: " << text << "\n";
   return absl::OkStatus();
 }
 
-StatusOr<size_t> ReleaseReport::Write(const Plane& own, const Plane& global) {
+StatusOr<ReleaseReport::Verdict> ReleaseReport::Write(const Plane& own, const Plane& global) {
   const bool has_datacenters = !options_.datacenter.empty();
   Status status;
   if (options_.system.state_store != nullptr) {
@@ -145,7 +151,7 @@ StatusOr<size_t> ReleaseReport::Write(const Plane& own, const Plane& global) {
   }
   if (status.ok()) status = HostKinds();
   if (!status.ok()) return status;
-  if (stores_.empty() && stores_of_kinds_.empty())
+  if (stores_.empty() && stores_of_kinds_.empty() && !verdict_.is_incomplete)
     return absl::NotFoundError(
         "there is no stored state to compare with: give the settings of the running nodes");
   for (const std::string& kind : ReleaseCheck::KindsOf(*system_)) {
@@ -154,7 +160,7 @@ StatusOr<size_t> ReleaseReport::Write(const Plane& own, const Plane& global) {
       if (Status checked = CheckKind(kind, store); !checked.ok()) return checked;
     }
   }
-  if (!has_datacenters) return refusals_;
+  if (!has_datacenters) return verdict_;
   const StatusOr<cluster::ControlPlane*> plane = Visit(global);
   HomeStores listed;
   if (stores_.size() == 2) listed = {.own = stores_[0].for_each, .global = stores_[1].for_each};
@@ -163,24 +169,26 @@ StatusOr<size_t> ReleaseReport::Write(const Plane& own, const Plane& global) {
   if (!refusals.ok()) return refusals.status();
   out_ << "the home rule and the scopes\n";
   for (const std::string& text : *refusals) Refuse(text);
-  return refusals_;
+  return verdict_;
 }
 
 void ExitWithReport(const ClusterNodeOptions& options, Logger& logger,
                     const ReleaseReport::Plane& own, const ReleaseReport::Plane& global) {
   std::ostringstream report;
-  const StatusOr<size_t> refusals = ReleaseReport(options, logger, report).Write(own, global);
-  if (refusals.ok()) {
-    report << (*refusals == 0 ? "Nothing would be refused.\n"
-                              : "Some data would be refused. Nothing was changed.\n");
+  const auto verdict = ReleaseReport(options, logger, report).Write(own, global);
+  const int code = !verdict.ok() ? 2 : verdict->refuses ? 1 : verdict->is_incomplete ? 2 : 0;
+  if (!verdict.ok()) {
+    report << "cannot check the release: " << verdict.status().message() << "\n";
   } else {
-    report << "cannot check the release: " << refusals.status().message() << "\n";
+    report << (code == 0   ? "Nothing would be refused.\n"
+               : code == 1 ? "Some data would be refused. Nothing was changed.\n"
+                           : "Some data was not checked. Nothing was changed.\n");
   }
-  std::FILE* const stream = refusals.ok() ? stdout : stderr;
+  std::FILE* const stream = verdict.ok() ? stdout : stderr;
   const std::string text = report.str();
   if (std::fwrite(text.data(), 1, text.size(), stream) != text.size() || std::fflush(stream) != 0)
     std::_Exit(2);
-  std::_Exit(!refusals.ok() ? 2 : *refusals != 0 ? 1 : 0);
+  std::_Exit(code);
 }
 
 }  // namespace quern::internal

@@ -27,13 +27,18 @@ class ReleaseReport {
     ControlPlaneSource::Options options;
   };
 
+  struct Verdict {
+    bool refuses = false;  // stored data, or what the running release may still write
+    bool is_incomplete = false;
+  };
+
   // The references must outlive this object.
   ReleaseReport(const ClusterNodeOptions& options, Logger& logger, std::ostream& out)
       : options_(options), logger_(logger), out_(out) {}
 
-  // Writes the report, and returns the number of refusals. `global` counts only in a datacenter.
+  // Writes the report. `global` counts only in a datacenter.
   //   NOT_FOUND  The options name no store that exists.
-  StatusOr<size_t> Write(const Plane& own, const Plane& global);
+  StatusOr<Verdict> Write(const Plane& own, const Plane& global);
 
  private:
   // Returns null if the cluster has never used it.
@@ -44,6 +49,7 @@ class ReleaseReport {
   Status HostKinds();
   Status CheckKind(const std::string& kind, const CheckedStore& store);
   void Refuse(const std::string& text);
+  void Skip(const std::string& text);
 
   const ClusterNodeOptions& options_;
   Logger& logger_;
@@ -55,10 +61,10 @@ class ReleaseReport {
   std::map<std::string, std::vector<CheckedStore>> stores_of_kinds_;  // that have one of their own
   MemoryStateCatalog memory_;  // takes the place of all stores in system_
   std::unique_ptr<System> system_;
-  size_t refusals_ = 0;
+  Verdict verdict_;
 };
 
-// Prints the report, and ends the process with 0, with 1 after a refusal, or with 2 if a store cannot be read.
+// Prints the report, and ends the process with 0, with 1 after a refusal, or with 2 if some data cannot be checked.
 [[noreturn]] void ExitWithReport(const ClusterNodeOptions& options, Logger& logger,
                                  const ReleaseReport::Plane& own,
                                  const ReleaseReport::Plane& global);

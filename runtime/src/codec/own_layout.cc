@@ -60,17 +60,7 @@ std::string OwnLayout::WithEnumerators(std::string_view other) const {
   const StatusOr<TranslationPtr> translation =
       other == bytes_ ? StatusOr<TranslationPtr>(TranslationPtr()) : From(other);
   if (!translation.ok() || *translation == nullptr) return "";
-  std::optional<Layout> named;
-  for (const Translation::Pair& pair : (*translation)->pairs()) {
-    for (size_t i = 0; i < pair.routes.size(); ++i) {
-      const Translation::Route& route = pair.routes[i];
-      if (route.number == 0 || route.conflict != 0) continue;
-      const auto& own = layout_.nodes[pair.to].fields[route.number - 1].enumerators;
-      if (own == nullptr || (*translation)->from().nodes[pair.from].fields[i].enumerators) continue;
-      if (!named.has_value()) named = (*translation)->from();
-      named->nodes[pair.from].fields[i].enumerators = own;
-    }
-  }
+  const std::optional<Layout> named = (*translation)->WithReadersEnumerators(/*only_far=*/false);
   return named.has_value() ? named->Encode() : "";
 }
 

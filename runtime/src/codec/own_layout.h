@@ -31,6 +31,9 @@ class OwnLayout {
   explicit OwnLayout(Layout layout) : layout_(std::move(layout)), bytes_(layout_.Encode()) {}
 
   std::string_view bytes() const { return bytes_; }
+  const std::string& name() const { return layout_.nodes.front().name; }
+  // Returns what is wrong with the declarations of its types, or "".
+  const std::string& mistake() const { return layout_.mistake; }
   // Returns the slot for the ValueDigest of the struct, for MadeOnce().
   const void*& digest_slot() const { return digest_; }
 
@@ -39,7 +42,7 @@ class OwnLayout {
   StatusOr<TranslationPtr> From(std::string_view other) const { return Find(other, true); }
   StatusOr<TranslationPtr> To(std::string_view other) const { return Find(other, false); }
 
-  // Returns another layout with this program's enumerators where it names none, or "" if it lacks none.
+  // Returns another layout with this program's enumerators where it lacks their names, or "" if it lacks none.
   std::string WithEnumerators(std::string_view other) const;
 
  private:

@@ -1,5 +1,5 @@
-// Another name at the position of a field is a rename, unless a release between the two has removed that field.
-// RemovedNames are the names of which that is known. Pure functions.
+// RemovedNames are the fields and enumerators that the releases of a kind have removed. A last enumerator that is
+// missing looks like an appended one without them. Pure functions.
 
 #ifndef QUERN_RUNTIME_SRC_CODEC_REMOVED_NAMES_H_
 #define QUERN_RUNTIME_SRC_CODEC_REMOVED_NAMES_H_
@@ -15,9 +15,8 @@ namespace quern::internal {
 using RemovedNames = std::map<std::string, bool>;
 
 // Return the key of a field or alternative, and of an enumerator that a field of the node has. These are stored.
-inline std::string FieldKey(const Layout& layout, const Layout::Node& node,
-                            const Layout::Field& field) {
-  return node.name + "." + LabelOf(layout, node, field);
+inline std::string FieldKey(const Layout::Node& node, const std::string& label) {
+  return node.name + "." + label;
 }
 inline std::string EnumeratorKey(const Layout::Node& node, const std::string& name) {
   return node.name + ":" + name;

@@ -43,10 +43,10 @@ std::vector<std::string_view> FieldNames(const Schema& schema) {
 
 // g++ prints "values = {shop::Color::kRed, (shop::Color)1}", and clang the same between < and >. The name
 // of a type may have commas within brackets.
-std::vector<std::string_view> EnumeratorNames(const Schema& schema) {
+std::vector<std::string_view> EnumeratorNames(const FarEnumerators& far) {
   std::vector<std::string_view> names;
   constexpr std::string_view kBegin = "values = ";
-  const std::string_view all = schema.enumerators == nullptr ? "" : schema.enumerators;
+  const std::string_view all = far.names == nullptr ? "" : far.names;
   if (all.find(kBegin) == all.npos) return names;
   const auto is_of = [](std::string_view set, char c) { return set.find(c) != set.npos; };
   size_t word = 0;  // the beginning of the last word
@@ -61,6 +61,17 @@ std::vector<std::string_view> EnumeratorNames(const Schema& schema) {
     if (is_of(" :(){}<>", all[i])) word = i + 1;
   }
   return names;
+}
+
+std::vector<std::string_view> EnumeratorNames(const Schema& schema) {
+  return EnumeratorNames(FarEnumerators{schema.enumerators, nullptr, 0});
+}
+
+// The text ends with "T = shop::Color]".
+std::string_view LeafTypeName(const Schema& schema) {
+  const std::string_view all = schema.type_name == nullptr ? "" : schema.type_name;
+  const size_t begin = all.find("T = ");
+  return begin == all.npos ? "" : all.substr(begin + 4, all.size() - begin - 5);
 }
 
 }  // namespace quern::internal

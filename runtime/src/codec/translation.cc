@@ -1,12 +1,14 @@
 #include "codec/translation.h"
 
 #include <algorithm>
-#include <array>
 #include <map>
 
 #include <absl/strings/str_cat.h>
 
+#include "codec/declared_changes.h"
+#include "codec/field_match.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/enum_names.h"
 #include "quern/runtime/limits.h"
 
 namespace quern::internal {
@@ -25,25 +27,6 @@ bool CanRead(const Layout::Field& from, const Layout::Field& to) {
   return from.type == to.type || (IsWholeNumber(from.type) && IsWholeNumber(to.type));
 }
 
-// Two fields of one family may be the same field under two names.
-constexpr size_t kTypeFamilies = 4;
-size_t FamilyOf(LayoutType type) {
-  if (type <= LayoutType::kDouble) return 0;
-  if (type == LayoutType::kText) return 1;
-  return type <= LayoutType::kTimePoint ? 2 : 3;
-}
-
-// Returns the number of each field by its name, or 0 for a name that several have.
-std::map<std::string, uint32_t> NumbersByLabel(const Layout& layout, const Layout::Node& node) {
-  std::map<std::string, uint32_t> numbers;
-  for (uint32_t i = 0; i < node.fields.size(); ++i) {
-    const auto [entry, is_new] = numbers.emplace(LabelOf(layout, node, node.fields[i]), i + 1);
-    if (!is_new) entry->second = 0;
-  }
-  numbers.erase("");
-  return numbers;
-}
-
 std::string FieldText(const Layout& layout, uint32_t node_index, uint32_t number) {
   const Layout::Node& node = layout.nodes[node_index];
   const std::string label =
@@ -60,6 +43,8 @@ Status CannotTranslate(const std::string& text) {
 }  // namespace
 
 StatusOr<Translation> Translation::Between(Layout from, Layout to, const RemovedNames& removed) {
+  if (!from.mistake.empty() || !to.mistake.empty())
+    return CannotTranslate(to.mistake.empty() ? from.mistake : to.mistake);
   Translation translation(std::move(from), std::move(to));
   std::vector<Pair>& pairs = translation.pairs_;
   std::map<std::pair<uint32_t, uint32_t>, uint32_t> indexes = {{{0, 0}, 0}};
@@ -72,7 +57,7 @@ StatusOr<Translation> Translation::Between(Layout from, Layout to, const Removed
     if (fields > kLayoutFieldsMax) {
       return absl::DataLossError("the layout of the value is too unlike that of this program");
     }
-    translation.Match(pair, removed);
+    translation.Match(pair);
     for (size_t k = 0; k < written.size(); ++k) {
       Route& route = pair.routes[k];
       if (route.number == 0) continue;
@@ -96,50 +81,22 @@ StatusOr<Translation> Translation::Between(Layout from, Layout to, const Removed
 const EnumMap* Translation::MatchEnumerators(const Pair& pair, size_t index,
                                              const RemovedNames& removed) {
   const Layout::Node& written = from_.nodes[pair.from];
-  const Layout::Node& read = to_.nodes[pair.to];
   const auto& from = written.fields[index].enumerators;
-  const auto& to = read.fields[pair.routes[index].number - 1].enumerators;
-  if (from == nullptr || to == nullptr || *from == *to) return nullptr;
-  enums_.push_back(
-      std::make_unique<const EnumMap>(EnumMap({written, *from}, {read, *to}, removed)));
-  return enums_.back().get();
+  const auto& to = to_.nodes[pair.to].fields[pair.routes[index].number - 1].enumerators;
+  if (from == nullptr || to == nullptr || from->names == to->names) return nullptr;
+  const auto was_removed = [&](const std::string& name) {
+    const auto gone = removed.find(EnumeratorKey(written, name));
+    return gone != removed.end() && gone->second;
+  };
+  return enums_.emplace_back(std::make_unique<const EnumMap>(*from, *to, was_removed)).get();
 }
 
-void Translation::Match(Pair& pair, const RemovedNames& removed) const {
-  const Layout::Node& written = from_.nodes[pair.from];
-  const Layout::Node& read = to_.nodes[pair.to];
-  pair.routes.resize(written.fields.size());
-  std::vector<bool> taken(read.fields.size());
-  const auto join = [&](uint32_t from, uint32_t to) {
-    pair.routes[from - 1].number = to;
-    taken[to - 1] = true;
-  };
-  const auto is_left = [&](size_t i) {
-    return pair.routes[i].number == 0 && !written.fields[i].kept;
-  };
-
-  const std::map<std::string, uint32_t> targets = NumbersByLabel(to_, read);
-  for (const auto& [label, number] : NumbersByLabel(from_, written)) {
-    const auto target = targets.find(label);
-    if (number == 0 || target == targets.end() || target->second == 0) continue;
-    join(number, target->second);
-    if (number != target->second && !written.fields[number - 1].kept) pair.in_order = false;
-  }
-  // If no field has moved, another name at the same position is a new name of the same field. A
-  // kept field without a name has only its position.
-  for (uint32_t i = 0; pair.in_order && i < std::min(pair.routes.size(), taken.size()); ++i) {
-    const bool is_nameless = LabelOf(from_, written, written.fields[i]).empty();
-    const bool is_renamed = is_left(i) &&
-                            !removed.contains(FieldKey(from_, written, written.fields[i])) &&
-                            !removed.contains(FieldKey(to_, read, read.fields[i]));
-    if (!taken[i] && pair.routes[i].number == 0 && (is_renamed || is_nameless)) join(i + 1, i + 1);
-  }
-  std::array<uint32_t, kTypeFamilies> added = {};
-  for (uint32_t i = 0; i < taken.size(); ++i) {
-    if (!taken[i]) added[FamilyOf(read.fields[i].type)] = i + 1;
-  }
-  for (size_t i = 0; i < pair.routes.size(); ++i) {
-    if (is_left(i)) pair.routes[i].conflict = added[FamilyOf(written.fields[i].type)];
+void Translation::Match(Pair& pair) const {
+  const FieldMatch match({from_, from_.nodes[pair.from]}, {to_, to_.nodes[pair.to]});
+  pair.in_order = match.in_order();
+  for (const FieldMatch::Fate& fate : match.fates()) {
+    pair.routes.push_back(
+        {.number = fate.number, .conflict = fate.rival, .is_declared = fate.is_declared});
   }
 }
 
@@ -174,7 +131,7 @@ Status Translation::ApplyTo(const Pair& pair, std::string_view bytes, int depth,
     }
     AppendTag(route.number, field.type, out);
     if (!route.pair.has_value() || field.type != WireType::kLength) {
-      if (Status added = AppendValue(pair, field, out); !added.ok()) return added;
+      if (Status added = AppendValue(pair, field, out, dropped); !added.ok()) return added;
       continue;
     }
     const size_t begin = out->size();
@@ -185,7 +142,8 @@ Status Translation::ApplyTo(const Pair& pair, std::string_view bytes, int depth,
   return absl::OkStatus();
 }
 
-Status Translation::AppendValue(const Pair& pair, const WireField& field, std::string* out) const {
+Status Translation::AppendValue(const Pair& pair, const WireField& field, std::string* out,
+                                bool* carries) const {
   const EnumMap* const values = RouteOf(pair, field.number).values;
   const bool is_packed = field.type == WireType::kLength;
   if (values == nullptr || values->is_identity() ||
@@ -194,12 +152,14 @@ Status Translation::AppendValue(const Pair& pair, const WireField& field, std::s
     return absl::OkStatus();
   }
   const size_t begin = out->size();
-  uint64_t value = 0;
+  uint64_t bits = 0;
   for (WireInput in(is_packed ? field.body : field.value); !in.empty();) {
-    if (!in.Varint(&value)) return absl::DataLossError("malformed value: an enum is cut off");
-    const std::optional<uint64_t> own = values->Of(value);
+    if (!in.Varint(&bits)) return absl::DataLossError("malformed value: an enum is cut off");
+    const auto value = static_cast<int64_t>(bits);
+    const std::optional<int64_t> own = values->Of(value);
     if (!own.has_value()) return LacksEnumerator(pair, field.number, value);
-    AppendVarint(*own, out);
+    if (values->lacked().contains(value)) *carries = true;
+    AppendVarint(static_cast<uint64_t>(*own), out);
   }
   if (is_packed) InsertLength(begin, out);
   return absl::OkStatus();
@@ -217,12 +177,21 @@ Status Translation::Refusal(const Pair& pair, uint32_t number) const {
                          ": this program does not have that alternative of the variant");
 }
 
-Status Translation::LacksEnumerator(const Pair& pair, uint32_t number, uint64_t value) const {
-  const std::vector<std::string>& names = *from_.nodes[pair.from].fields[number - 1].enumerators;
-  const bool is_named = value < names.size() && !names[value].empty();
-  return CannotTranslate("cannot read " + NameOf(pair, number) + ": this program lacks its value " +
-                         (is_named ? names[value] : std::to_string(value)) +
-                         ". Keep an enumerator with the old name");
+Status Translation::LacksEnumerator(const Pair& pair, uint32_t number, int64_t value) const {
+  const std::string what =
+      "cannot read " + NameOf(pair, number) + ": this program lacks its value ";
+  const auto& all = pair.routes[number - 1].values->lacked();
+  const auto found = all.find(value);
+  if (found == all.end()) {
+    return CannotTranslate(absl::StrCat(
+        what, value,
+        ", which has no name, in an enum whose numbers have changed. Keep the numbers"));
+  }
+  const EnumMap::Lacked& lacked = found->second;
+  if (lacked.rival.empty())
+    return CannotTranslate(what + lacked.name + ". Keep an enumerator with the old name");
+  return CannotTranslate(what + lacked.name + ": " +
+                         AdviceToDeclare("TheEnum", lacked.name, lacked.rival));
 }
 
 std::vector<std::string> Translation::Removals() const {
@@ -232,44 +201,76 @@ std::vector<std::string> Translation::Removals() const {
     for (size_t i = 0; i < pair.routes.size(); ++i) {
       const Route& route = pair.routes[i];
       if (route.number == 0 && !LabelOf(from_, node, node.fields[i]).empty())
-        keys.push_back(FieldKey(from_, node, node.fields[i]));
+        keys.push_back(FieldKey(node, LabelOf(from_, node, node.fields[i])));
       if (route.values == nullptr) continue;
-      for (const std::string& name : route.values->dropped())
-        keys.push_back(EnumeratorKey(node, name));
+      for (const auto& [value, lacked] : route.values->lacked())
+        keys.push_back(EnumeratorKey(node, lacked.name));
     }
   }
   return keys;
 }
 
-std::vector<std::string> Translation::Renames() const {
-  std::vector<std::string> texts;
+std::vector<Translation::Replacement> Translation::Replacements() const {
+  std::vector<Replacement> all;
   for (const Pair& pair : pairs_) {
     const Layout::Node& from = from_.nodes[pair.from];
     const Layout::Node& to = to_.nodes[pair.to];
     for (size_t i = 0; i < pair.routes.size(); ++i) {
       const Route& route = pair.routes[i];
-      if (route.number == 0 || route.conflict != 0 || route.number > to.fields.size()) continue;
-      const std::string written(LabelOf(from_, from, from.fields[i]));
-      const std::string read(LabelOf(to_, to, to.fields[route.number - 1]));
-      if (written != read && !written.empty() && !read.empty())
-        texts.push_back(absl::StrCat(written, " as ", read));
+      if (pair.in_order && route.number == 0 && route.conflict == i + 1) {
+        all.push_back(
+            {&pair, false, LabelOf(from_, from, from.fields[i]), LabelOf(to_, to, to.fields[i])});
+      }
+      if (route.values == nullptr) continue;
+      for (const auto& [value, lacked] : route.values->lacked()) {
+        if (lacked.is_in_place) all.push_back({&pair, true, lacked.name, lacked.rival});
+      }
     }
   }
-  return texts;
+  return all;
 }
 
-std::vector<Status> Translation::Refusals() const {
+std::optional<Layout> Translation::WithReadersEnumerators(bool only_far) const {
+  const auto is_far = [](const auto& named) {
+    return named.first < 0 || named.first >= kNamedEnumeratorsMax;
+  };
+  std::optional<Layout> named;
+  for (const Pair& pair : pairs_) {
+    for (size_t i = 0; i < pair.routes.size(); ++i) {
+      const Route& route = pair.routes[i];
+      if (route.number == 0 || route.conflict != 0) continue;
+      const auto& written = from_.nodes[pair.from].fields[i].enumerators;
+      const auto& read = to_.nodes[pair.to].fields[route.number - 1].enumerators;
+      if (read == nullptr || (written != nullptr && written->HasFarNames())) continue;
+      Layout::Enum more = written != nullptr ? *written : Layout::Enum();
+      const size_t before = more.names.size();
+      for (const auto& own : read->names) {
+        // A near enumerator may have moved to a far value.
+        const auto is_same = [&](const auto& other) { return other.second == own.second; };
+        const bool is_missing = is_far(own) || (written == nullptr && !only_far);
+        if (is_missing && std::ranges::none_of(more.names, is_same)) more.names.insert(own);
+      }
+      if (more.names.size() == before) continue;
+      if (written == nullptr) more.changes = read->changes;
+      if (!named.has_value()) named = from_;
+      named->nodes[pair.from].fields[i].enumerators =
+          std::make_shared<const Layout::Enum>(std::move(more));
+    }
+  }
+  return named;
+}
+
+std::vector<Status> Translation::Refusals(bool with_declared) const {
   std::vector<Status> refusals;
   for (const Pair& pair : pairs_) {
     for (uint32_t number = 1; number <= pair.routes.size(); ++number) {
-      if (Status refused = Refusal(pair, number); !refused.ok()) refusals.push_back(refused);
-      const EnumMap* const values = pair.routes[number - 1].values;
-      if (values == nullptr) continue;
-      const std::vector<std::string>& names =
-          *from_.nodes[pair.from].fields[number - 1].enumerators;
-      for (size_t i = 0; i < names.size(); ++i) {
-        if (!names[i].empty() && !values->Of(i))
-          refusals.push_back(LacksEnumerator(pair, number, i));
+      const Route& route = pair.routes[number - 1];
+      const Status refused = Refusal(pair, number);
+      if (!refused.ok() && (with_declared || !route.is_declared)) refusals.push_back(refused);
+      if (route.values == nullptr) continue;
+      for (const auto& [value, lacked] : route.values->lacked()) {
+        if (!lacked.is_carried && (with_declared || !lacked.is_declared))
+          refusals.push_back(LacksEnumerator(pair, number, value));
       }
     }
   }
@@ -297,12 +298,19 @@ std::string Translation::NameOf(const Pair& pair, uint32_t number) const {
 
 Status Translation::Conflict(const Pair& pair, uint32_t number) const {
   const Route& route = pair.routes[number - 1];
-  const std::string other = FieldText(to_, pair.to, route.conflict);
   const std::string what = "cannot read " + NameOf(pair, number);
   constexpr char kMigrate[] = "; a State can also get a higher schema version with a migration";
+  const std::string other = FieldText(to_, pair.to, route.conflict);
   if (route.number == 0) {
-    return CannotTranslate(what + ": it was either removed, or moved and renamed to " + other +
-                           ". Keep a field with the old name in the struct" + kMigrate);
+    const Layout::Node& written = from_.nodes[pair.from];
+    const Layout::Node& read = to_.nodes[pair.to];
+    const std::string former = LabelOf(from_, written, written.fields[number - 1]);
+    const std::string later = LabelOf(to_, read, read.fields[route.conflict - 1]);
+    if (former.empty() || later.empty())
+      return CannotTranslate(what + ": it may have become " + other + ". Keep its position" +
+                             kMigrate);
+    return CannotTranslate(what + ": " +
+                           AdviceToDeclare(read.is_variant ? "TheVariant" : "", former, later));
   }
   return CannotTranslate(what + ": it was written as " +
                          TypeText(from_.nodes[pair.from].fields[number - 1]) + ", and " + other +

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "codec/enum_map.h"
+#include "codec/removed_names.h"
 #include "codec/wire_input.h"
 #include "quern/runtime/internal/layout.h"
 #include "quern/runtime/status.h"
@@ -29,6 +30,7 @@ class Translation {
     std::optional<uint32_t> pair = {};
     // A field of the reader that it may be, but cannot be read as. 0 if there is none.
     uint32_t conflict = 0;
+    bool is_declared = false;         // the reader says that it has removed the field
     const EnumMap* values = nullptr;  // null unless the field is an enum whose names differ
   };
   // A node of the writer, and the node of the reader that reads its values.
@@ -39,26 +41,40 @@ class Translation {
     std::vector<Route> routes = {};
   };
 
+  // A name of the writer that the reader lacks, and the new name at its position, where nothing has moved.
+  struct Replacement {
+    const Pair* pair;
+    bool is_enumerator;
+    std::string written;
+    std::string read;
+  };
+
   // Matches the fields. A conflict is no error until Apply() meets a value of that field.
-  //   DATA_LOSS  The layouts combine to more than kLayoutFieldsMax fields.
+  //   DATA_LOSS  The layouts combine to more than kLayoutFieldsMax fields, or a declaration is wrong.
   static StatusOr<Translation> Between(Layout from, Layout to, const RemovedNames& removed = {});
 
-  // Appends the translated struct, and sets `*dropped` if it has a field that the reader lacks.
+  // Appends the translated struct, and sets `*dropped` if it has a field or enumerator that the reader lacks.
   //   DATA_LOSS  The bytes are malformed, or a field cannot be read; the message names it.
   Status Apply(std::string_view bytes, std::string* out, bool* dropped) const {
     return ApplyTo(pairs_.front(), bytes, 0, out, dropped);
   }
 
-  // Appends the value of a field that has no Pair, with the numbers of the reader's enumerators.
+  // Appends the value of a field that has no Pair, with the numbers of the reader's enumerators. Sets `*carries`
+  // if one has a name only at the writer.
   //   DATA_LOSS  The reader lacks one of them.
-  Status AppendValue(const Pair& pair, const WireField& field, std::string* out) const;
+  Status AppendValue(const Pair& pair, const WireField& field, std::string* out,
+                     bool* carries) const;
 
   // Returns the keys of the writer's fields and enumerators that the reader has under no name.
   std::vector<std::string> Removals() const;
-  // Returns "sum as cents" for each field that is read under another name.
-  std::vector<std::string> Renames() const;
-  // Returns the errors that Apply() can give for well-formed bytes, apart from numbers that do not fit.
-  std::vector<Status> Refusals() const;
+  // Returns those that no declaration explains. They point into this object.
+  std::vector<Replacement> Replacements() const;
+  // Returns the writer's layout with the reader's enumerators for each enum that names none, or no far ones. Returns
+  // nothing if that adds no name. With `only_far`, it adds no near names.
+  std::optional<Layout> WithReadersEnumerators(bool only_far) const;
+  // Returns the errors that Apply() can give for well-formed bytes, apart from numbers that do not fit. Without
+  // `with_declared`, it leaves out the enumerators and alternatives that the reader declares as removed.
+  std::vector<Status> Refusals(bool with_declared) const;
 
   // Returns the route of a field. One beyond the writer's layout keeps its position if it can.
   Route RouteOf(const Pair& pair, uint32_t number) const;
@@ -73,11 +89,11 @@ class Translation {
  private:
   Translation(Layout from, Layout to) : from_(std::move(from)), to_(std::move(to)) {}
 
-  void Match(Pair& pair, const RemovedNames& removed) const;
+  void Match(Pair& pair) const;
   const EnumMap* MatchEnumerators(const Pair& pair, size_t index, const RemovedNames& removed);
   // Returns the error for each value of the field, or OK.
   Status Refusal(const Pair& pair, uint32_t number) const;
-  Status LacksEnumerator(const Pair& pair, uint32_t number, uint64_t value) const;
+  Status LacksEnumerator(const Pair& pair, uint32_t number, int64_t value) const;
   Status ApplyTo(const Pair& pair, std::string_view bytes, int depth, std::string* out,
                  bool* dropped) const;
   bool Fits(const Pair& pair, const Route& route, const WireField& field) const;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -23,7 +24,10 @@ class FieldMerge {
  public:
   using Pair = Translation::Pair;
 
-  explicit FieldMerge(const Translation& translation) : translation_(translation) {}
+  explicit FieldMerge(const Translation& translation) : translation_(translation) {
+    for (const Pair& pair : translation.pairs())
+      has_kept_ = has_kept_ || std::ranges::any_of(pair.routes, CarriesEnumerators);
+  }
 
   // Returns the layout of the result. Its first nodes are those of the pairs.
   Layout MergedLayout() const {
@@ -36,8 +40,10 @@ class FieldMerge {
       for (size_t i = 0; i < pair.routes.size(); ++i) {
         const Translation::Route& route = pair.routes[i];
         if (route.pair.has_value()) node.fields[route.number - 1].node = *route.pair;
+        if (CarriesEnumerators(route)) AddCarried(*route.values, node.fields[route.number - 1]);
         if (route.number == 0) node.fields.emplace_back(stored.fields[i]).kept = true;
       }
+      node.changes.insert(stored.changes.begin(), stored.changes.end());
       layout.nodes.push_back(std::move(node));
     }
     for (const auto& node : translation_.to().nodes)
@@ -73,6 +79,21 @@ class FieldMerge {
 
  private:
   using Fields = std::map<uint32_t, std::vector<WireField>>;
+
+  static bool CarriesEnumerators(const Translation::Route& route) {
+    return route.values != nullptr &&
+           std::ranges::any_of(route.values->lacked(),
+                               [](const auto& at) { return at.second.is_carried; });
+  }
+
+  // A number keeps its name, so that a later enumerator with that number is not taken for it.
+  static void AddCarried(const EnumMap& values, Layout::Field& field) {
+    Layout::Enum all = *field.enumerators;
+    for (const auto& [value, lacked] : values.lacked()) {
+      if (lacked.is_carried) all.names.emplace(value, lacked.name);
+    }
+    field.enumerators = std::make_shared<const Layout::Enum>(std::move(all));
+  }
 
   static Layout::Node Shifted(Layout::Node node, uint32_t by) {
     for (Layout::Field& field : node.fields) field.node += by;
@@ -150,9 +171,10 @@ class FieldMerge {
         continue;
       }
       std::string renumbered;
+      bool carries = false;
       std::string_view value = field.value;
       if (is_stored && route.values != nullptr &&
-          translation_.AppendValue(pair, field, &renumbered).ok())
+          translation_.AppendValue(pair, field, &renumbered, &carries).ok())
         value = renumbered;
       uint64_t hash = XXH3_64bits_withSeed(value.data(), value.size(), route.number);
       if (route.pair.has_value()) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "description/former_names.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/state_row.h"
 
@@ -90,6 +91,7 @@ bool IsDescription(const GrainId& id) {
 KindDescription DecodeDescription(const StateSnapshot& snapshot) {
   KindDescription description;
   if (!DerivedCodec<KindDescription>::Decode(snapshot.data, &description).ok()) return {};
+  if (!description.renames.has_value()) description.renames = FormerRenamesIn(description);
   return description;
 }
 

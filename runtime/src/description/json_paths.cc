@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include <absl/strings/str_cat.h>
 
@@ -63,6 +64,19 @@ bool HasPrefixes(const std::vector<std::string>& names) {
   });
 }
 
+// JSON has the name of a near enumerator, and the number of a far one.
+bool HasSameEnumJson(const Layout::Enum& from, const Layout::Enum& to) {
+  const std::vector<std::string> written = from.NearNames();
+  const std::vector<std::string> read = to.NearNames();
+  if (written.empty() != read.empty() || HasPrefixes(written) != HasPrefixes(read)) return false;
+  return std::ranges::all_of(from.names, [&](const auto& named) {
+    if (named.first >= 0 && std::cmp_less(named.first, written.size()))
+      return std::ranges::count(read, named.second) != 0;
+    const auto same = to.names.find(named.first);
+    return same != to.names.end() && same->second == named.second;
+  });
+}
+
 }  // namespace
 
 bool HasSameJsonAt(std::string_view written, std::string_view read,
@@ -76,12 +90,8 @@ bool HasSameJsonAt(std::string_view written, std::string_view read,
   };
   if (type_of(*from) != type_of(*to)) return false;
   if ((from->count == Layout::Count::kMany) != (to->count == Layout::Count::kMany)) return false;
-  if (from->enumerators == nullptr || to->enumerators == nullptr)
-    return from->enumerators == to->enumerators;
-  return HasPrefixes(*from->enumerators) == HasPrefixes(*to->enumerators) &&
-         std::ranges::all_of(*from->enumerators, [&](const std::string& name) {
-           return name.empty() || std::ranges::count(*to->enumerators, name) != 0;
-         });
+  return HasSameEnumJson(from->enumerators != nullptr ? *from->enumerators : Layout::Enum(),
+                         to->enumerators != nullptr ? *to->enumerators : Layout::Enum());
 }
 
 }  // namespace quern::internal

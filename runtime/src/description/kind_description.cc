@@ -8,8 +8,10 @@
 #include <xxhash.h>
 
 #include "codec/own_layout.h"
+#include "description/former_names.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/wire_table.h"
 
 namespace quern::internal {
 namespace {
@@ -42,31 +44,15 @@ Status CheckSorts(ValueSort written, ValueSort read) {
   return WithCause(absl::DataLossError(why), ErrorCause::kUnknownValue);
 }
 
-std::optional<Translation> TranslationOf(std::string_view written, std::string_view read,
-                                         const RemovedNames& removed) {
-  StatusOr<Layout> from = Layout::Parse(written);
-  StatusOr<Layout> to = Layout::Parse(read);
-  if (written == read || !from.ok() || !to.ok()) return std::nullopt;
-  StatusOr<Translation> made = Translation::Between(*std::move(from), *std::move(to), removed);
-  return made.ok() ? std::optional(*std::move(made)) : std::nullopt;
-}
-
-// The value has the empty name.
-std::map<std::string, std::string> LayoutsIn(const KindRelease& release) {
-  std::map<std::string, std::string> layouts = release.events;
-  layouts[""] = release.layout;
-  return layouts;
-}
-
 std::vector<std::string> KeysIn(const KindRelease& release) {
   std::vector<std::string> keys;
   for (const auto& [type, bytes] : LayoutsIn(release)) {
     const Layout layout = Layout::Parse(bytes).value_or(Layout());
     for (const Layout::Node& node : layout.nodes) {
       for (const Layout::Field& field : node.fields) {
-        keys.push_back(FieldKey(layout, node, field));
+        keys.push_back(FieldKey(node, LabelOf(layout, node, field)));
         if (field.enumerators == nullptr) continue;
-        for (const std::string& name : *field.enumerators)
+        for (const auto& [value, name] : field.enumerators->names)
           keys.push_back(EnumeratorKey(node, name));
       }
     }
@@ -75,21 +61,44 @@ std::vector<std::string> KeysIn(const KindRelease& release) {
 }
 
 std::vector<std::string> RemovalsBetween(const KindRelease& before, const KindRelease& after,
-                                         const RemovedNames& removed) {
+                                         const KindDescription& description) {
   std::vector<std::string> keys;
   std::map<std::string, std::string> later = LayoutsIn(after);
   for (const auto& [type, layout] : LayoutsIn(before)) {
-    const std::optional<Translation> translation = TranslationOf(layout, later[type], removed);
+    const std::optional<Translation> translation =
+        TranslationIn(description, type, layout, later[type]);
     if (!translation.has_value()) continue;
     for (std::string& key : translation->Removals()) keys.push_back(std::move(key));
   }
   return keys;
 }
 
+// Adds a text for each refusal of the translation, if there is one.
+void AddRefusals(const std::optional<Translation>& translation, const std::string& what,
+                 bool with_declared, std::set<std::string>& texts) {
+  if (!translation.has_value()) return;
+  for (const Status& why : translation->Refusals(with_declared))
+    texts.insert(absl::StrCat(what, ": ", why.message()));
+}
+
 }  // namespace
 
 std::string LayoutBytesOf(const Schema* schema) {
   return schema == nullptr ? "" : std::string(OwnLayout::Of(*schema).bytes());
+}
+
+std::map<std::string, std::string> MessageLayoutsOf(const WireTable* wire) {
+  std::map<std::string, std::string> layouts;
+  const auto add = [&](const std::string& what, const WireForm& form) {
+    const Schema* const schema = form.has_layout ? form.schema : form.carried;
+    if (schema != nullptr && schema->count != 0) layouts.emplace(what, LayoutBytesOf(schema));
+  };
+  for (size_t i = 0; wire != nullptr && i < wire->count; ++i) {
+    const std::string name(wire->entries[i].type_name());
+    add("the message " + name, wire->entries[i].message_form);
+    add("the reply to " + name, wire->entries[i].reply_form);
+  }
+  return layouts;
 }
 
 uint64_t JsonForm::Id() const { return HashOfText(absl::StrCat(schema_version, " ", layout)); }
@@ -120,11 +129,15 @@ Status KindDescription::Admits(const KindRelease& release) const {
 
 // An old node that restarts during a rolling upgrade must not bring back what a new release has removed.
 void KindDescription::Add(const KindRelease& release, WallTime now) {
+  if (!renames.has_value()) renames = FormerRenamesIn(*this);
+  for (const auto& [type, layout] : LayoutsIn(release)) {
+    if (HasFarEnumerators(layout)) first_far_layouts.emplace(type, layout);
+  }
   const uint64_t id = release.Id();
   const bool is_new = std::ranges::count(releases, id, &KindRelease::Id) == 0;
   const auto last = std::ranges::find(releases, last_started, &KindRelease::Id);
   if (last != releases.end()) {
-    for (const std::string& key : RemovalsBetween(*last, release, removed)) removed[key] |= is_new;
+    for (const std::string& key : RemovalsBetween(*last, release, *this)) removed[key] |= is_new;
   }
   for (const std::string& key : KeysIn(release)) {
     const auto gone = removed.find(key);
@@ -140,50 +153,58 @@ void KindDescription::Add(const KindRelease& release, WallTime now) {
   Announce(release.json_form());
 }
 
-Status KindDescription::CheckValue(const KindRelease& reader, const Schema* schema,
-                                   uint32_t version, std::string_view bytes) const {
+Status KindDescription::RestateValue(const KindRelease& reader, const Schema* schema,
+                                     uint32_t version, std::string& bytes) const {
   if (version < reader.schema_version) {
-    if (reader.migrates) return absl::OkStatus();
+    if (reader.migrates) return Restate("", nullptr, bytes);
     const auto known = sorts.find(version);
     if (Status same = known == sorts.end() ? Status() : CheckSorts(known->second, reader.sort);
         !same.ok())
       return same;
   }
-  return CheckRenames(schema, bytes);
+  return Restate("", schema, bytes);
 }
 
-Status KindDescription::CheckRenames(const Schema* schema, std::string_view bytes) const {
-  if (removed.empty() || schema == nullptr) return absl::OkStatus();
+Status KindDescription::Restate(const std::string& type, const Schema* schema,
+                                std::string& bytes) const {
+  if (!restates()) return absl::OkStatus();
   const DescribedValue stored = SplitLayout(bytes);
-  const std::optional<Translation> translation =
-      TranslationOf(stored.layout, OwnLayout::Of(*schema).bytes(), removed);
-  std::string ignored;
-  bool dropped = false;
-  return translation.has_value() ? translation->Apply(stored.value, &ignored, &dropped) : Status();
+  const std::string_view own = schema == nullptr ? "" : OwnLayout::Of(*schema).bytes();
+  if (stored.layout == own) return absl::OkStatus();
+  const std::optional<Layout> complete = CompleteLayout(*this, type, stored.layout);
+  if (!complete.has_value()) return absl::OkStatus();
+  if (StatusOr<Layout> read = Layout::Parse(own); read.ok() && !removed.empty()) {
+    const StatusOr<Translation> translation =
+        Translation::Between(*complete, *std::move(read), removed);
+    std::string ignored;
+    bool dropped = false;
+    Status applied =
+        translation.ok() ? translation->Apply(stored.value, &ignored, &dropped) : Status();
+    if (!applied.ok()) return applied;
+  }
+  const std::string layout = complete->Encode();
+  if (layout != stored.layout) bytes = JoinLayout({.layout = layout, .value = stored.value});
+  return absl::OkStatus();
 }
 
+// Events are not read, so even a declared removal counts for them.
 std::vector<std::string> KindDescription::RefusalsOf(const KindRelease& release) const {
   KindDescription after = *this;
   after.Add(release, WallTime());
   std::set<std::string> texts;
-  const auto compare = [&](const std::string& what, const std::string& written,
-                           const std::string& read) {
-    const std::optional<Translation> translation = TranslationOf(written, read, after.removed);
-    if (!translation.has_value()) return;
-    for (const Status& why : translation->Refusals())
-      texts.insert(absl::StrCat(what, ": ", why.message()));
-  };
   if (const Status admitted = Admits(release); !admitted.ok())
     texts.insert(absl::StrCat("its state: ", admitted.message()));
   for (const KindRelease& other : releases) {
     const bool is_migrated = release.migrates && other.schema_version < release.schema_version;
     const bool is_rebuilt = release.is_journal && other.schema_version < release.schema_version;
     if (other.Id() == last_started && !is_migrated && !is_rebuilt)
-      compare("a state of the last release", other.layout, release.layout);
+      AddRefusals(TranslationIn(after, "", other.layout, release.layout),
+                  "a state of the last release", /*with_declared=*/false, texts);
     for (const auto& [type, layout] : other.events) {
       if (release.events.contains(type)) {
-        compare("the event " + type + ", if one with this value is stored", layout,
-                release.events.at(type));
+        AddRefusals(TranslationIn(after, type, layout, release.events.at(type)),
+                    "the event " + type + ", if one with this value is stored",
+                    /*with_declared=*/true, texts);
       } else if (!release.events.empty()) {
         texts.insert("the event " + type +
                      ": this program does not list it. Keep that type, or give a renamed one its "
@@ -194,18 +215,15 @@ std::vector<std::string> KindDescription::RefusalsOf(const KindRelease& release)
   return {texts.begin(), texts.end()};
 }
 
-std::string KindDescription::RenamesOf(const KindRelease& release) const {
-  const auto last = std::ranges::find(releases, last_started, &KindRelease::Id);
-  if (last == releases.end()) return "";
-  std::map<std::string, std::string> later = LayoutsIn(release);
-  if (release.migrates && last->schema_version < release.schema_version) later.erase("");
+std::vector<std::string> KindDescription::RefusalsOf(
+    const std::map<std::string, std::string>& own) const {
   std::set<std::string> texts;
-  for (const auto& [type, layout] : LayoutsIn(*last)) {
-    const std::optional<Translation> translation = TranslationOf(layout, later[type], removed);
-    if (!translation.has_value()) continue;
-    for (std::string& text : translation->Renames()) texts.insert(std::move(text));
+  for (const auto& [what, layout] : messages) {
+    if (const auto read = own.find(what); read != own.end())
+      AddRefusals(TranslationIn({}, "", layout, read->second), what, /*with_declared=*/false,
+                  texts);
   }
-  return absl::StrJoin(texts, ", ");
+  return {texts.begin(), texts.end()};
 }
 
 void KindDescription::Announce(const JsonForm& form) {

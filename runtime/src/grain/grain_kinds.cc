@@ -52,6 +52,17 @@ Status CheckIndexes(const GrainOptions& options) {
   return absl::OkStatus();
 }
 
+// A Codec of the program may give any name.
+Status CheckMessageTypes(const WireTable* wire) {
+  for (size_t i = 0; wire != nullptr && i < wire->count; ++i) {
+    const WireEntry& entry = wire->entries[i];
+    if (!entry.type_name().empty()) continue;
+    return absl::InvalidArgumentError("the Codec of " + std::string(entry.signature->message_name) +
+                                      " has an empty kName: make it a constexpr std::string_view");
+  }
+  return absl::OkStatus();
+}
+
 // A grain must not depend on a store that it does not use. Only a node describes kinds in a store without tables.
 void Register(GrainKind& kind, bool is_of_node) {
   StateStore& store = *kind.state_store;
@@ -62,7 +73,7 @@ void Register(GrainKind& kind, bool is_of_node) {
   const auto in = [&](KindTables* own) {
     DescriptionPlace place = own != nullptr ? own->descriptions() : DescriptionPlace();
     if (own == nullptr && is_of_node && IsProgramKind(kind.kind)) place.store = &store;
-    return std::make_shared<KindRegistration>(kind.kind, place, own);
+    return std::make_shared<KindRegistration>(kind.kind, place, own, kind.type.wire);
   };
   kind.local_registration = in(tables.empty() ? nullptr : tables.front());
   const bool has_second =
@@ -105,6 +116,7 @@ Status GrainKind::Check() const {
         "mailbox_capacity");
   }
   if (const Status indexes = CheckIndexes(options); !indexes.ok()) return wrong(indexes.message());
+  if (const Status types = CheckMessageTypes(type.wire); !types.ok()) return wrong(types.message());
   if (std::ranges::count(options.filters, nullptr) != 0) return wrong("a filter is null");
   for (const std::string& label : options.placement.labels) {
     const size_t equals = label.find('=');

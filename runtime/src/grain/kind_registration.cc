@@ -50,8 +50,9 @@ Status KindRegistration::Await(const RecordValue& value, const GrainOptions& opt
 void KindRegistration::Begin(const KindRelease& release, WallTime now, Duration timeout) {
   if (place_.store == nullptr) return End(release, KindDescription());
   const auto add = [self = shared_from_this(), release, now](KindDescription& description) {
-    self->renames_ = description.RenamesOf(release);
-    if (description.Admits(release).ok()) description.Add(release, now);
+    if (!description.Admits(release).ok()) return;
+    description.Add(release, now);
+    description.messages = MessageLayoutsOf(self->wire_);
   };
   place_.Change(kind_, add, timeout,
                 [self = shared_from_this(), release](const StatusOr<KindDescription>& stored) {
@@ -87,11 +88,6 @@ Status KindRegistration::BeginUpkeep(const ValueType& type, System& system) {
   {
     const absl::MutexLock lock(&mutex_);
     if (std::exchange(has_upkeep_, true)) return absl::OkStatus();
-  }
-  if (!renames_.empty()) {
-    system.logger().Log(LogLevel::kWarn,
-                        "this release takes fields for renamed, so they keep their old values",
-                        {{"kind", kind_}, {"reads", renames_}});
   }
   if (tables_ == nullptr) return absl::OkStatus();
   const std::vector<KindRelease>& releases = description_.releases;

@@ -23,9 +23,10 @@ namespace quern::internal {
 
 class KindRegistration : public std::enable_shared_from_this<KindRegistration> {
  public:
-  // Without a store in `place`, nothing is described. `tables` may be null.
-  KindRegistration(std::string kind, DescriptionPlace place, KindTables* tables)
-      : kind_(std::move(kind)), place_(place), tables_(tables) {}
+  // Without a store in `place`, nothing is described. `tables` and `wire` may be null.
+  KindRegistration(std::string kind, DescriptionPlace place, KindTables* tables,
+                   const WireTable* wire)
+      : kind_(std::move(kind)), place_(place), tables_(tables), wire_(wire) {}
 
   // Returns once the store has admitted the program. Concurrent activations share one attempt. Suspends.
   //   DATA_LOSS            The program would misread the stored values.
@@ -58,13 +59,13 @@ class KindRegistration : public std::enable_shared_from_this<KindRegistration> {
   const std::string kind_;
   const DescriptionPlace place_;
   KindTables* const tables_;
+  const WireTable* const wire_;
   const bool shares_json_ = tables_ != nullptr && tables_->is_shared();
   std::atomic<bool> is_ready_ = false;
   std::atomic<Time> announced_until_ = Time::min();
   // Constant once `is_admitted_`.
   KindRelease release_;
   KindDescription description_;
-  std::string renames_;
 
   absl::Mutex mutex_;
   bool is_admitted_ ABSL_GUARDED_BY(mutex_) = false;

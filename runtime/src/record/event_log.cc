@@ -82,6 +82,8 @@ void EventLog::Append(std::string_view type, const Schema* schema, std::string d
   const RecordHost* const host = record().host();
   StoredEvent event{.type = std::string(type), .data = std::move(data)};
   if (!encoded.ok()) return Fail(CannotStore("its event " + event.type, encoded));
+  if (type.empty())
+    return Fail(absl::InvalidArgumentError("the Codec of its event has an empty kName"));
   if (event.data.size() > kEventBytesMax) {
     return Fail(absl::InvalidArgumentError(absl::StrCat("its event ", event.type, " has ",
                                                         event.data.size(), " bytes; the limit is ",
@@ -121,7 +123,7 @@ Status ReadSavedEvents(Record& record, EventRange range,
   for (;;) {
     range.from = std::max(range.from, events.deleted() + 1);
     if (range.from > range.to || range.count_max == 0) return absl::OkStatus();
-    const auto page =
+    auto page =
         host->ReadEvents(claim, {range.from, range.to, std::min(range.count_max, kEventsPerRead)});
     if (!page.ok()) return page.status();
     if (range.from <= events.deleted())
@@ -133,19 +135,18 @@ Status ReadSavedEvents(Record& record, EventRange range,
                                                 claim.id.ToString(),
                                                 ": restore its events with its state"));
       }
-      if (Status same = CheckRenames(host->description(), events.types(), (*page)[i]); !same.ok())
+      if (Status same = RestateEvent(host->description(), events.types(), (*page)[i]); !same.ok())
         return same;
       if (Status visited = visit((*page)[i]); !visited.ok()) return visited;
     }
   }
 }
 
-Status CheckRenames(const KindDescription& description, EventTypes types,
-                    const StoredEvent& event) {
-  if (description.removed.empty()) return absl::OkStatus();
+Status RestateEvent(const KindDescription& description, EventTypes types, StoredEvent& event) {
+  if (!description.restates()) return absl::OkStatus();
   for (const HistoryEventType& type : types) {
     if (type.name() != event.type) continue;
-    const Status same = description.CheckRenames(type.schema, event.data);
+    const Status same = description.Restate(event.type, type.schema, event.data);
     return same.ok() ? same : UnreadableEvent(event, same);
   }
   return absl::OkStatus();

@@ -49,16 +49,14 @@ Status RecordValue::Check() const {
 
 Status RecordValue::Decode(const StoredValue& stored) {
   const RecordHost& host = *record_.host();
-  if (stored.exists && (stored.version < version_ || !host.description().removed.empty())) {
-    Status same =
-        host.description().CheckValue(host.release(), type().schema, stored.version, stored.bytes);
-    if (!same.ok()) return same;
-  }
-  if (record_.image().part(kSendersPart).count == 0) {
-    return typed_.DecodeValue(stored.version, stored.bytes);
-  }
-  const StatusOr<std::string> whole = record_.parts().senders().WholeValue();
-  return whole.ok() ? typed_.DecodeValue(stored.version, *whole) : whole.status();
+  const bool restates = stored.version < version_ || host.description().restates();
+  const bool has_senders = record_.image().part(kSendersPart).count != 0;
+  if (!restates && !has_senders) return typed_.DecodeValue(stored.version, stored.bytes);
+  StatusOr<std::string> whole = has_senders ? record_.parts().senders().WholeValue() : stored.bytes;
+  if (!whole.ok()) return whole.status();
+  Status same =
+      host.description().RestateValue(host.release(), type().schema, stored.version, *whole);
+  return same.ok() || !stored.exists ? typed_.DecodeValue(stored.version, *whole) : same;
 }
 
 Status RecordValue::Load() {
@@ -206,7 +204,14 @@ std::string RecordValue::MissingLayout(const StoredValue& stored) const {
   if (schema == nullptr || schema->count == 0) return "";
   const OwnLayout& own = OwnLayout::Of(*schema);
   const std::string_view layout = SplitLayout(stored.bytes).layout;
-  return layout.empty() ? std::string(own.bytes()) : own.WithEnumerators(layout);
+  if (layout.empty()) return std::string(own.bytes());
+  if (layout == own.bytes()) return "";
+  // The names that the description has are older than those of this program.
+  std::string restated = stored.bytes;
+  record_.host()->description().Restate("", nullptr, restated).IgnoreError();
+  const std::string_view known = SplitLayout(restated).layout;
+  const std::string named = own.WithEnumerators(known);
+  return named.empty() && known != layout ? std::string(known) : named;
 }
 
 bool RecordValue::LacksLayout(const StoredValue& stored) const {

@@ -41,6 +41,11 @@ class RecordValue {
   // Decodes the value of that image, after the parts have loaded. Suspends.
   Status Load();
 
+  // Decodes stored bytes into a grain outside a System, as Load() would.
+  Status TryDecode(uint32_t version, std::string_view bytes) {
+    return typed_.DecodeValue(version, bytes);
+  }
+
   // Encodes the value for a Save(), or resets it for a Clear(). Call it before the parts collect.
   Status Collect(bool clears, Encoded& encoded);
   void OnSaved(bool clears);

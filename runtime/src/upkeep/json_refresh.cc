@@ -126,9 +126,9 @@ StatusOr<std::vector<std::string>> JsonRefresh::Rewrite(const std::vector<Stored
 
 StatusOr<std::string> JsonRefresh::JsonFor(const StoredRevision& row, bool trusts_layouts) const {
   if (IsPlaceholder(row.state)) return "";
-  const StatusOr<RecordContent> record = DecodeRecord(row.state);
+  StatusOr<RecordContent> record = DecodeRecord(row.state);
   if (!record.ok()) return record.status();
-  const StoredValue& value = record->value;
+  StoredValue& value = record->value;
   const KindRelease& own = work_.release;
   const bool is_own =
       value.version == own.schema_version && SplitLayout(value.bytes).layout == own.layout;
@@ -137,7 +137,7 @@ StatusOr<std::string> JsonRefresh::JsonFor(const StoredRevision& row, bool trust
   if (value.version > own.schema_version)
     return absl::DataLossError("a newer program has saved it");
   std::string bytes;
-  Status read = description_.CheckValue(own, work_.type.schema, value.version, value.bytes);
+  Status read = description_.RestateValue(own, work_.type.schema, value.version, value.bytes);
   if (read.ok()) {
     const auto migration = value.version < own.schema_version ? work_.type.migration : nullptr;
     DecodeFor(system_,

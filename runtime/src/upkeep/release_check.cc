@@ -6,6 +6,7 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 
+#include "codec/own_layout.h"
 #include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/internal/json_field.h"
 #include "quern/runtime/internal/json_shape.h"
@@ -15,11 +16,21 @@
 #include "quern/runtime/internal/system_access.h"
 #include "record/record.h"
 #include "system/system_core.h"
+#include "upkeep/waiting_work.h"
 
 namespace quern::internal {
 namespace {
 
 constexpr size_t kRefusalCausesMax = 20;
+
+// Not null while Begin() constructs a grain.
+thread_local std::optional<std::vector<std::string>>* checked_outbox_types = nullptr;
+
+// Returns what is wrong with the declarations of the types in a layout.
+Status CheckDeclarations(const Schema* schema) {
+  if (schema == nullptr || OwnLayout::Of(*schema).mistake().empty()) return absl::OkStatus();
+  return absl::InvalidArgumentError(OwnLayout::Of(*schema).mistake());
+}
 
 bool IsOfState(const std::string& refusal) { return refusal.starts_with("a state"); }
 
@@ -35,42 +46,74 @@ StatusOr<ReleaseCheck> ReleaseCheck::Begin(System& system, const std::string& ki
                                            const KindDescription& description) {
   const GrainKind& hosted = *system.core()->grain_kinds().Find(kind);
   GrainInstance instance;
-  if (const auto thrown = ThrownBy([&] { instance = hosted.type.make(); }))
+  std::optional<std::vector<std::string>> outbox_types;
+  checked_outbox_types = &outbox_types;
+  const auto thrown = ThrownBy([&] { instance = hosted.type.make(); });
+  checked_outbox_types = nullptr;
+  if (thrown.has_value())
     return absl::UnknownError("its constructor throws outside a System: " + *thrown);
   Record& record = Record::Of(*instance.grain);
   if (!record.has_value()) return absl::NotFoundError("it has no State");
-  return ReleaseCheck(system, record.value().Describe(hosted.options), record.value().type(),
-                      description);
+  ReleaseCheck check(system, hosted, record.value().Describe(hosted.options), record.value().type(),
+                     description);
+  check.outbox_types_ = std::move(outbox_types);
+  return check;
 }
 
-ReleaseCheck::ReleaseCheck(System& system, KindRelease release, const ValueType& type,
-                           const KindDescription& before)
-    : system_(&system), release_(std::move(release)), type_(type), before_(before), after_(before) {
+void ReleaseCheck::NoteOutbox(std::vector<std::string> types) {
+  if (checked_outbox_types != nullptr) *checked_outbox_types = std::move(types);
+}
+
+ReleaseCheck::ReleaseCheck(System& system, const GrainKind& kind, KindRelease release,
+                           const ValueType& type, const KindDescription& before)
+    : system_(&system),
+      kind_(&kind),
+      release_(std::move(release)),
+      type_(type),
+      before_(before),
+      after_(before) {
   if (after_.Admits(release_).ok()) after_.Add(release_, WallTime());
 }
 
-Status ReleaseCheck::Read(const StateSnapshot& snapshot, std::string& bytes) const {
-  const StatusOr<RecordContent> record = DecodeRecord(snapshot);
-  if (!record.ok() || !record->value.exists) return record.status();
-  const StoredValue& value = record->value;
+Status ReleaseCheck::ReadValueOf(const GrainId& id, RecordContent& record,
+                                 std::string& bytes) const {
+  StoredValue& value = record.value;
   if (value.version > release_.schema_version) {
     return absl::FailedPreconditionError(absl::StrCat("it has schema version ", value.version,
                                                       ", and this program supports up to ",
                                                       release_.schema_version));
   }
-  Status read = after_.CheckValue(release_, type_.schema, value.version, value.bytes);
-  if (!read.ok() || type_.reread == nullptr) return read;
   const bool is_older = value.version < release_.schema_version;
-  const auto thrown = ThrownBy([&] {
-    DecodeFor(*system_, [&] {
-      read = type_.reread(is_older ? type_.migration : nullptr, value.version, value.bytes, &bytes);
-    });
-  });
-  if (thrown.has_value()) return absl::UnknownError("its migration has thrown: " + *thrown);
-  const EventNumbers& events = record->events;
+  Status read = after_.RestateValue(release_, type_.schema, value.version, value.bytes);
+  if (read.ok() && type_.reread != nullptr) {
+    read = type_.reread(is_older ? type_.migration : nullptr, value.version, value.bytes, &bytes);
+  } else if (read.ok()) {
+    read = Record::Of(*kind_->type.make().grain).value().TryDecode(value.version, value.bytes);
+  }
+  const EventNumbers& events = record.events;
   const bool is_replayed = release_.is_journal && is_older && events.last != 0 &&
                            events.deleted == 0 && events.based != EventNumbers::kOnState;
-  return is_replayed ? absl::OkStatus() : read;
+  if (!read.ok()) return is_replayed ? absl::OkStatus() : read;
+  if (const Status named =
+          type_.schema != nullptr ? CheckEnumValues(*type_.schema, bytes) : Status();
+      !named.ok())
+    return CannotStore("its next save would fail, because it", named);
+  const auto& checks = system_->Service<CheckingSystem>().value_checks;
+  const auto check = checks.find(kind_->kind);
+  return check == checks.end() ? absl::OkStatus() : check->second(id, value.bytes);
+}
+
+Status ReleaseCheck::ReadParts(const RecordContent& record) const {
+  bool has_maps = false;
+  for (const auto& [name, part] : record.parts) {
+    if (part.has_rows)
+      return absl::DataLossError("the rows of its part " + name + " cannot be read");
+    has_maps = has_maps || name.starts_with(kMapPartPrefix);
+  }
+  Status read = CheckOutboxMessages(record, outbox_types_, system_->core()->grain_kinds());
+  if (read.ok() && has_maps) read = CheckStoredMaps(record, Record::Of(*kind_->type.make().grain));
+  if (!read.ok() || kind_->type.wire == nullptr) return read;
+  return CheckStoredReplies(record, *kind_->type.wire, system_->clock().WallNow());
 }
 
 Status ReleaseCheck::NoteUniqueValues(const std::string& key, const std::string& bytes) {
@@ -92,10 +135,18 @@ Status ReleaseCheck::NoteUniqueValues(const std::string& key, const std::string&
 void ReleaseCheck::Add(const StoredState& state) {
   ++states_;
   std::string bytes;
-  Status read = Read(state.snapshot, bytes);
-  const bool is_struct = type_.schema != nullptr &&
-                         DecodeRecord(state.snapshot).value_or(RecordContent()).value.exists;
-  if (read.ok() && is_struct) read = NoteUniqueValues(state.id.key, bytes);
+  StatusOr<RecordContent> record = DecodeRecord(state.snapshot);
+  Status read = record.status();
+  const auto thrown = ThrownBy([&] {
+    DecodeFor(*system_, [&] {
+      if (read.ok() && record->value.exists) read = ReadValueOf(state.id, *record, bytes);
+      if (read.ok()) read = ReadParts(*record);
+    });
+  });
+  if (thrown.has_value())
+    read = absl::UnknownError("its migration or a Codec has thrown: " + *thrown);
+  if (read.ok() && type_.schema != nullptr && record->value.exists)
+    read = NoteUniqueValues(state.id.key, bytes);
   if (read.ok()) return;
   std::string why(read.message());
   if (refused_.size() >= kRefusalCausesMax && !refused_.contains(why)) why = "other causes";
@@ -110,12 +161,16 @@ std::vector<std::string> ReleaseCheck::Risks() const {
       return text.ends_with(met.first);
     });
   });
+  for (std::string& text : before_.RefusalsOf(MessageLayoutsOf(kind_->type.wire)))
+    texts.push_back(std::move(text));
   return texts;
 }
 
 std::vector<std::string> ReleaseCheck::Refusals() const {
   std::vector<std::string> texts = before_.RefusalsOf(release_);
   std::erase_if(texts, IsOfState);
+  if (const Status declared = CheckDeclarations(type_.schema); !declared.ok())
+    texts.emplace_back(declared.message());
   for (const auto& [why, refused] : refused_) {
     texts.push_back(absl::StrCat(refused.count, " of ", states_, " states, such as ",
                                  refused.first_key, ": ", why));

@@ -17,8 +17,18 @@
 //   }  // namespace shop
 //
 // Quern stores and sends the names of the fields with the bytes, so a later program may insert,
-// remove and reorder them. An ambiguous change is refused. docs/use/codec.md lists every
-// type and rule.
+// remove and reorder them. If one name has gone and another has come, the value is refused until the
+// program declares what that means. docs/use/codec.md lists every type and rule.
+//
+//   struct Customer {
+//     static constexpr std::string_view kQuernChanges = "renamed sum to cents, removed debt";
+//     int64_t cents = 0;
+//     int64_t bonus = 0;
+//   };
+//
+// An enum or a variant has no members, so it specialises quern::kChangesOf with such a text. An
+// enumerator that is neither small, round nor next to another one cannot be stored until
+// quern::kEnumeratorsOf lists it, or quern::kIsPlainNumber is true for its enum.
 //
 // The name of a message on the wire is that of its type, here shop.Order. Types in an anonymous
 // namespace or a function, and template instances, have to define a name; so does a renamed type,
@@ -141,8 +151,8 @@ bool EncodeBytes(const T& value, std::string* out) {
 
 // Appends the encoded value, for bytes that are kept and must open later. Each part with a Codec of
 // its own is decoded once to make sure of that.
-//   INVALID_ARGUMENT  Decode would refuse the bytes. The message continues a sentence that begins
-//                     with "the value".
+//   INVALID_ARGUMENT  Decode would refuse the bytes, or an enum lacks the name of its value. The
+//                     message continues a sentence that begins with "the value".
 template <typename T>
 Status EncodeToStore(const T& value, std::string* out) {
   [[maybe_unused]] const size_t before = out->size();
@@ -150,6 +160,10 @@ Status EncodeToStore(const T& value, std::string* out) {
   if constexpr (NeedsReadBack<T>) {
     return ReadBack<T>(std::string_view(*out).substr(before));
   } else if constexpr (requires { Codec<T>::kIsDerived; }) {
+    if constexpr (IsReadBySchema<T> && InspectType<T>().may_hide_names) {
+      Status named = CheckEnumValues(MessageSchema<T>(), std::string_view(*out).substr(before));
+      if (!named.ok()) return named;
+    }
     if constexpr (InspectType<T>().may_lack_function) {
       if (Status read = ReadBack<T>(std::string_view(*out).substr(before)); !read.ok()) return read;
     }
@@ -181,10 +195,19 @@ concept ProtobufMessage =
       std::string(M::descriptor()->full_name());  // a view from protobuf 30 on
     };
 
+namespace internal {
+
+template <typename M>
+struct ProtobufName {
+  static std::string Make() { return std::string(M::descriptor()->full_name()); }
+};
+
+}  // namespace internal
+
 template <ProtobufMessage M>
 struct Codec<M> {
   static constexpr bool kIsProtobuf = true;
-  static inline const std::string kName{M::descriptor()->full_name()};
+  static constexpr internal::LazyName<internal::ProtobufName<M>> kName{};
   // AppendToString() may throw if a required field is missing. Decode() refuses such bytes.
   static void Encode(const M& m, std::string* out) {
     if constexpr (requires { m.AppendPartialToString(out); }) {

@@ -18,15 +18,7 @@ Status ReadSqliteKind(const std::string& path, const std::string& kind,
                       const StateCatalog::Visitor& visit) {
   const StatusOr<std::unique_ptr<StateTable>> table = StateTable::OpenSnapshot(path);
   if (!table.ok()) return table.status();
-  for (GrainId after(kind, "");;) {
-    const StatusOr<std::vector<StoredState>> page = (*table)->Page(after, /*folds=*/false);
-    if (!page.ok() || page->empty()) return page.status();
-    for (const StoredState& state : *page) {
-      if (state.id.kind != kind) return absl::OkStatus();
-      if (Status visited = visit(state); !visited.ok()) return visited;
-    }
-    after = page->back().id;
-  }
+  return (*table)->ExportAll(kind, visit);
 }
 
 Status ReplaceSqliteStates(const std::string& path,

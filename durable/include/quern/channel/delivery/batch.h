@@ -48,20 +48,16 @@ struct Parcel {
 void EncodeParcel(const Parcel& parcel, std::string* out);
 Status DecodeParcel(std::string_view bytes, Parcel* parcel);
 
-// The name of Batch<T> on the wire. It is made on first use, because the name of T is a variable that
-// may be initialised after this one.
+// The name of Batch<T> on the wire.
 template <typename T>
 struct BatchNameText {
-  operator std::string_view() const {  // NOLINT: it stands in for a string
-    static const std::string name = "quern.Batch." + channel::WireTypeName<T>::Get();
-    return name;
-  }
+  static std::string Make() { return "quern.Batch." + channel::WireTypeName<T>::Get(); }
 };
 template <typename T>
 struct BatchName {};
 template <channel::HasWireTypeName T>
 struct BatchName<T> {
-  static constexpr BatchNameText<T> kName{};
+  static constexpr ::quern::internal::LazyName<BatchNameText<T>> kName{};
 };
 
 }  // namespace delivery
@@ -89,6 +85,8 @@ struct [[nodiscard]] Confirmation {
 
 template <typename T>
 struct Codec<Batch<T>> : delivery::BatchName<T> {
+  using Carried = T;
+
   static void Encode(const Batch<T>& batch, std::string* out) {
     delivery::EncodeParcel(batch.parcel, out);
   }

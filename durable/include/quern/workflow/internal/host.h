@@ -26,10 +26,15 @@ struct Program {
   std::string_view input = {};
   std::vector<std::string_view> signals = {};
   std::function<Bytes(const std::string& input, Flow&)> run = {};
+  // Decodes a signal of that type, or the result if `type` is empty.
+  Status (*try_decode)(std::string_view type, std::string_view bytes) = nullptr;
 };
 
 // Completes the options of the kind.
 StatusOr<GrainOptions> HostOptions(GrainOptions options, const Program& program);
+
+// Lets the check of a release rehearse the stored workflows of a kind. It does nothing in any other System.
+void OfferRehearsal(System& system, std::string_view kind, std::shared_ptr<const Program> program);
 
 class Host {
  public:
@@ -74,6 +79,16 @@ struct HostApi<Api, WorkflowApi<R(I), Signals...>>
                void(ScheduleTick)> {
   static constexpr std::string_view kKind = Api::kKind;
   static std::vector<std::string_view> SignalNames() { return {Codec<Signals>::kName...}; }
+  static Status TryDecode(std::string_view type, std::string_view bytes) {
+    if (type.empty())
+      return internal::StatusOf(FromBytes<internal::ReplySlot<R>>(std::string(bytes)));
+    Status read;
+    ((type == std::string_view(Codec<Signals>::kName)
+          ? void(read = internal::DecodeAndDrop<Signals>(bytes))
+          : void()),
+     ...);
+    return read;
+  }
   template <typename M>
   static constexpr bool kIsSignal = (std::is_same_v<M, Signals> || ...);
 };

@@ -80,8 +80,8 @@ StateStore* HostedStoreOf(const Cell& any_grain, std::string_view kind);
 // The same for its options.
 const GrainOptions* HostedOptionsOf(const Cell& any_grain, std::string_view kind);
 
-// Returns DATA_LOSS if the event has a field that was removed, and that a newer one would be taken for.
-Status CheckRenames(const KindDescription& description, EventTypes types, const StoredEvent& event);
+// Applies KindDescription::Restate() to an event, and fails likewise.
+Status RestateEvent(const KindDescription& description, EventTypes types, StoredEvent& event);
 // Returns FAILED_PRECONDITION for an event whose type the program does not list.
 Status UnknownEvent(const StoredEvent& event);
 // Returns DATA_LOSS for an event that does not decode.

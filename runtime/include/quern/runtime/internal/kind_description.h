@@ -13,6 +13,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "quern/runtime/clock.h"
@@ -20,6 +21,8 @@
 #include "quern/runtime/status.h"
 
 namespace quern::internal {
+
+struct WireTable;
 
 // The sort of a State's value. Only a struct has a layout.
 enum class ValueSort : uint8_t { kOwnCodec = 0, kInteger = 1, kReal = 2, kString = 3, kStruct = 4 };
@@ -72,21 +75,32 @@ struct ProjectionVersions {
 };
 
 struct KindDescription {
+  // By the name of a struct, with a colon for the enums of its fields: each former name and its new one.
+  using Renames = std::map<std::string, std::set<std::pair<std::string, std::string>>>;
+
   // Returns DATA_LOSS if the release would misread values of its own schema version.
   Status Admits(const KindRelease& release) const;
   // Notes that a process begins to use a release that is admitted.
   void Add(const KindRelease& release, WallTime now);
 
-  // Returns DATA_LOSS if `reader` would misread a value of that schema version. `schema` may be null.
-  Status CheckValue(const KindRelease& reader, const Schema* schema, uint32_t version,
-                    std::string_view bytes) const;
-  // Returns DATA_LOSS if the layout of the bytes shows a rename that was a removal.
-  Status CheckRenames(const Schema* schema, std::string_view bytes) const;
+  // Returns true if Restate() may have anything to do.
+  bool restates() const {
+    return !removed.empty() || !first_far_layouts.empty() ||
+           (renames.has_value() && !renames->empty());
+  }
+  // Adds to the layout of stored bytes what only the description knows about their names. `type` is that of an event,
+  // or empty. `schema` is the reader's, and may be null.
+  //   DATA_LOSS  The reader cannot translate them, or they have an enumerator that a release has removed.
+  Status Restate(const std::string& type, const Schema* schema, std::string& bytes) const;
+  // Does the same for the value of a state.
+  //   DATA_LOSS  `reader` would also misread a bare value of that schema version.
+  Status RestateValue(const KindRelease& reader, const Schema* schema, uint32_t version,
+                      std::string& bytes) const;
+
   // Returns what a new release would refuse of the events of all others, and of the values of the last one.
   std::vector<std::string> RefusalsOf(const KindRelease& release) const;
-
-  // Returns the fields of the last release that a new one takes for renamed, as "sum as cents, name as title".
-  std::string RenamesOf(const KindRelease& release) const;
+  // Returns what a program with these `messages` would refuse of those of the last one.
+  std::vector<std::string> RefusalsOf(const std::map<std::string, std::string>& own) const;
 
   // Notes that a process writes this form, which ends a refresh to another one.
   void Announce(const JsonForm& form);
@@ -105,6 +119,12 @@ struct KindDescription {
   bool has_all_json_forms = false;        // false until a refresh has seen all states
   RefreshCursor refresh = {};
   std::map<std::string, ProjectionVersions> projections = {};
+  // Those that an earlier Quern has taken for granted. They are derived once, when its record is decoded.
+  std::optional<Renames> renames = {};
+  // By event type, or "" for the value: the first layout that has named enumerators below 0 or above 127.
+  std::map<std::string, std::string> first_far_layouts = {};
+  std::map<std::string, std::string> messages =
+      {};  // of the last started program, from MessageLayoutsOf()
 };
 
 // Returns true if the JSON of both layouts means the same at this path, such as {"address", "city"}. A layout that
@@ -114,6 +134,9 @@ bool HasSameJsonAt(std::string_view written, std::string_view read,
 
 // Returns the layout of a struct, or "" for null.
 std::string LayoutBytesOf(const Schema* schema);
+
+// Returns the layouts of the messages and replies of a kind, by texts like "the reply to shop.Pay". `wire` may be null.
+std::map<std::string, std::string> MessageLayoutsOf(const WireTable* wire);
 
 }  // namespace quern::internal
 

@@ -6,9 +6,12 @@
 #define QUERN_RUNTIME_INTERNAL_LAYOUT_H_
 
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "quern/runtime/internal/schema.h"
@@ -33,22 +36,38 @@ struct Layout {
   };
   enum class Count : uint8_t { kOne = 0, kOptional = 1, kMany = 2 };
 
+  // Each is a former name and its new one, which is empty after a removal.
+  using Changes = std::set<std::pair<std::string, std::string>>;
+
+  struct Enum {
+    bool operator==(const Enum&) const = default;
+    // Returns the names of the values from 0 to 127, which JSON shows. It ends with the last name.
+    std::vector<std::string> NearNames() const;
+    // Returns true if any other value has a name.
+    bool HasFarNames() const;
+
+    std::map<int64_t, std::string> names = {};
+    Changes changes = {};
+  };
+
   // A field of a struct, or an alternative of a variant. Its number is its index plus 1.
   struct Field {
     bool has_node() const { return type >= Type::kStruct; }
 
-    std::string name = {};  // empty in a pair, a tuple or a variant
+    std::string name =
+        {};  // empty in a pair or a tuple; in a variant, that of an enum or a type with a Codec
     Type type = Type::kBool;
     Count count = Count::kOne;
     bool kept = false;  // the writer's struct lacks it: the writer has only carried its value along
     uint32_t node = 0;
-    // The names of an enum's values from 0 on, which the fields of that enum share. Null if none are known.
-    std::shared_ptr<const std::vector<std::string>> enumerators = nullptr;
+    // The fields of one enum share it. Null if no name is known.
+    std::shared_ptr<const Enum> enumerators = nullptr;
   };
   struct Node {
     std::string name = {};  // of a struct, without its namespaces
     bool is_variant = false;
     std::vector<Field> fields = {};
+    Changes changes = {};
   };
 
   // `schema` is a kMessage.
@@ -62,7 +81,8 @@ struct Layout {
   // equal bytes.
   std::string Encode() const;
 
-  std::vector<Node> nodes;  // the first is the struct itself
+  std::vector<Node> nodes;   // the first is the struct itself
+  std::string mistake = {};  // in a declaration of this program; it is not encoded
 };
 
 // Returns the name of a field. An alternative of a variant is named after its type.

@@ -45,13 +45,15 @@ struct RefCheck {
 };
 
 template <typename Api>
-std::string RefTypeName() {
-  if constexpr (HasKind<Api>) {
-    return "quern.Ref." + std::string(Api::kKind);
-  } else {
-    return "quern.Ref";
+struct RefTypeName {
+  static std::string Make() {
+    if constexpr (HasKind<Api>) {
+      return "quern.Ref." + std::string(Api::kKind);
+    } else {
+      return "quern.Ref";
+    }
   }
-}
+};
 
 }  // namespace internal
 
@@ -59,7 +61,7 @@ std::string RefTypeName() {
 // such a message is encoded.
 template <typename Api>
 struct Codec<Ref<Api>> {
-  static inline const std::string kName = internal::RefTypeName<Api>();
+  static constexpr internal::LazyName<internal::RefTypeName<Api>> kName{};
   static constexpr bool kAlwaysDecodes = true;
 
   static void Encode(const Ref<Api>& ref, std::string* out) {

@@ -7,8 +7,11 @@
 
 #include <atomic>
 #include <cstddef>
+#include <functional>
 #include <map>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "quern/runtime/internal/kind_description.h"
@@ -22,12 +25,20 @@ class System;
 
 namespace quern::internal {
 
-// Marks a System whose kinds are hosted only for a check, so that no projection starts. Thread-safe.
+struct GrainKind;
+struct RecordContent;
+
+// Marks a System whose kinds are hosted only for a check, so that no projection starts.
 struct CheckingSystem final : SystemService {
+  // Returns what this program would refuse of a stored value, beyond its decoding.
+  using ValueCheck = std::function<Status(const GrainId& id, std::string_view bytes)>;
+
   explicit CheckingSystem(System& /*system*/) {}
   void Stop() override {}
 
   std::atomic<bool> is_set = false;
+  std::map<std::string, ValueCheck>
+      value_checks;  // by kind; only for the thread that has set `is_set`
 };
 
 class ReleaseCheck {
@@ -41,17 +52,20 @@ class ReleaseCheck {
   static StatusOr<ReleaseCheck> Begin(System& system, const std::string& kind,
                                       const KindDescription& description);
 
-  // Reads one stored state, as its activation would.
+  // Tells a Begin() on this thread, if any, which types the outbox of its grain lists.
+  static void NoteOutbox(std::vector<std::string> types);
+
+  // Reads one stored state, as its activation would, with its maps, waiting messages and replies. Rows beside the
+  // record must be folded into it.
   void Add(const StoredState& state);
 
   size_t states() const { return states_; }
   // Returns one text per cause.
   std::vector<std::string> Refusals() const;
-  // Returns what would be refused of values that the last release can save, but that no state has.
+  // Returns what would be refused of the states and messages that the last release can write, unless a state has it.
   std::vector<std::string> Risks() const;
   // Returns what would be refused only until the background work has finished.
   std::vector<std::string> Delays() const;
-  std::string Renames() const { return before_.RenamesOf(release_); }
 
  private:
   struct Refused {
@@ -59,14 +73,17 @@ class ReleaseCheck {
     std::string first_key;
   };
 
-  ReleaseCheck(System& system, KindRelease release, const ValueType& type,
+  ReleaseCheck(System& system, const GrainKind& kind, KindRelease release, const ValueType& type,
                const KindDescription& before);
 
   // Sets `bytes` to the value as this program would save it, if it is a struct.
-  Status Read(const StateSnapshot& snapshot, std::string& bytes) const;
+  Status ReadValueOf(const GrainId& id, RecordContent& record, std::string& bytes) const;
+  Status ReadParts(const RecordContent& record) const;
   Status NoteUniqueValues(const std::string& key, const std::string& bytes);
 
   System* system_;
+  const GrainKind* kind_;
+  std::optional<std::vector<std::string>> outbox_types_;
   KindRelease release_;
   ValueType type_;
   KindDescription before_;

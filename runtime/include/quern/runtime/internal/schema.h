@@ -87,6 +87,13 @@ ProtobufType ProtobufTypeOf() {
   return DescribeProtobuf(&*Message::descriptor());
 }
 
+// The enumerators with values below 0 or above 127, sorted by value.
+struct FarEnumerators {
+  const char* names;  // as the compiler prints them
+  const int64_t* values;
+  size_t count;
+};
+
 struct Schema {
   SchemaKind kind = SchemaKind::kRefused;
   bool is_ref = false;             // a quern::Ref
@@ -94,6 +101,7 @@ struct Schema {
   bool may_lack_function = false;  // a container that compares or hashes through a pointer
   bool is_unordered = false;      // a set or map: the order of its elements is no part of its value
   bool is_calendar_date = false;  // a kTimePoint that is a std::chrono::year_month_day in memory
+  bool may_hide_names = false;    // an enum that can hold values which enum_names.h does not probe
   uint32_t size = 0;              // sizeof the type
   // Fields of a message, alternatives of a variant, elements of an array. A tick of a duration
   // lasts count / parts seconds.
@@ -107,6 +115,9 @@ struct Schema {
   const char* enumerators =
       nullptr;  // of an enum: its values from 0 on, as the compiler prints them
   const std::string_view* required = nullptr;  // of a struct: its kQuernRequired
+  const std::string_view* changes = nullptr;   // its kChangesOf
+  const FarEnumerators* far_enumerators = nullptr;
+  const char* type_name = nullptr;  // of an enum or a type with a Codec, from CompilersName()
 
   // Vector, optional: the values held. Variant: the value held, and its index.
   HeldValues (*view)(const void* value) = nullptr;
@@ -131,6 +142,10 @@ void WriteWithoutCodecs(const Schema& schema, const void* value, std::string* ou
 
 // Returns the first error of Schema::read_back within `value`, whose schema is a kMessage.
 Status ReadBackParts(const Schema& schema, const void* value);
+
+// Returns an error of EncodeToStore() if an enum within `bytes` has a value that may have a name which the layout
+// lacks. This program has written them as a kMessage.
+Status CheckEnumValues(const Schema& schema, std::string_view bytes);
 
 // Return the errors of EncodeToStore() in codec.h. Unreadable() returns OK unless `decoded` blames
 // the bytes: a Ref in them, for example, cannot be decoded on every thread.
@@ -165,6 +180,9 @@ std::string_view StructName(const Schema& schema);
 std::vector<std::string_view> FieldNames(const Schema& schema);
 // Returns the names of the values of an enum from 0 on, with an empty one where it has none.
 std::vector<std::string_view> EnumeratorNames(const Schema& schema);
+std::vector<std::string_view> EnumeratorNames(const FarEnumerators& far);
+// Returns the name of an enum or of a type with a Codec, as this compiler prints it. Empty for other types.
+std::string_view LeafTypeName(const Schema& schema);
 
 void WriteElement(ValueWriter& writer, const void* element);
 void WriteBytes(ValueWriter& writer, std::string_view bytes);

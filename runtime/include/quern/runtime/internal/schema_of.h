@@ -12,8 +12,10 @@
 #include <type_traits>
 #include <utility>
 
+#include "quern/runtime/internal/enum_names.h"
 #include "quern/runtime/internal/schema.h"
 #include "quern/runtime/internal/struct_fields.h"
+#include "quern/runtime/internal/wire_name.h"
 #include "quern/runtime/status.h"
 
 namespace quern {
@@ -22,6 +24,13 @@ template <typename M>
 struct Codec;
 template <typename Api>
 class Ref;
+
+// The renames and removals of a struct, an enum or a variant (codec.h).
+template <typename T>
+inline constexpr std::string_view kChangesOf = {};
+template <typename T>
+  requires requires { T::kQuernChanges; }
+inline constexpr std::string_view kChangesOf<T> = T::kQuernChanges;
 
 namespace internal {
 
@@ -116,43 +125,6 @@ Status ReadBack(std::string_view bytes) {
   return Unreadable(Codec<T>::Decode(bytes, scratch.get()), lacks_cause);
 }
 
-// ---- Enums
-
-inline constexpr int kNamedEnumeratorsMax = 128;
-
-// An enum without a fixed type may lack some of these values. A compiler warns of that, or refuses them.
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wconversion"
-#if defined(__clang__) && __clang_major__ >= 16 && __clang_major__ < 20
-#pragma clang diagnostic ignored "-Wenum-constexpr-conversion"
-#endif
-
-// Returns a text in which EnumeratorNames() finds the names: g++ and clang print a value by its name.
-template <auto... values>
-constexpr const char* CompilersEnumerators() {
-  return __PRETTY_FUNCTION__;
-}
-template <typename E, int... i>
-constexpr const char* EnumeratorsOf(std::integer_sequence<int, i...>) {
-  return CompilersEnumerators<static_cast<E>(i)...>();
-}
-
-// Returns how many values from 0 on an enum can have. Without a fixed type that is a power of two.
-template <typename E, int count = kNamedEnumeratorsMax>
-constexpr int EnumeratorCount() {
-  if constexpr (std::is_same_v<std::underlying_type_t<E>, bool>) {
-    return 2;
-  } else if constexpr (count == 1 || requires {
-                         typename std::integral_constant<E, static_cast<E>(count - 1)>;
-                       }) {
-    return count;
-  } else {
-    return EnumeratorCount<E, count / 2>();
-  }
-}
-
-#pragma GCC diagnostic pop
-
 // Room for the address of something that the library derives from T at its first use.
 template <typename T>
 inline const void* derived_from = nullptr;
@@ -165,7 +137,9 @@ struct SchemaOf {
     schema.kind = kKind;
     schema.is_ref = !std::is_void_v<typename RefApi<T>::Type>;
     schema.size = sizeof(T);
+    if constexpr (!kChangesOf<T>.empty()) schema.changes = &kChangesOf<T>;
     if constexpr (kKind == SchemaKind::kCustom) {
+      schema.type_name = CompilersName<T>();
       schema.write = [](const void* value, ValueWriter& writer) {
         std::string bytes;
         if constexpr (std::is_void_v<typename RefApi<T>::Type>) {
@@ -187,9 +161,10 @@ struct SchemaOf {
           return ReadBack<T>(bytes);
         };
       }
-    } else if constexpr (std::is_enum_v<T> && !std::is_same_v<T, std::byte>) {
-      schema.enumerators =
-          EnumeratorsOf<T>(std::make_integer_sequence<int, EnumeratorCount<T>()>());
+    } else if constexpr (std::is_enum_v<T> && !std::is_same_v<T, std::byte> &&
+                         kKind != SchemaKind::kRefused) {
+      schema.type_name = CompilersName<T>();
+      FillEnum<T>(schema);
     } else if constexpr (kKind > SchemaKind::kString) {
       Compound<T>::Fill(schema);
       if constexpr (kKind == SchemaKind::kMessage) schema.layout = &derived_from<T>;
@@ -296,6 +271,7 @@ struct SchemaParts {
   bool refs = false;  // and a part is a Ref
   bool needs_read_back = false;
   bool may_lack_function = false;
+  bool may_hide_names = false;
 };
 
 // Types may contain themselves.
@@ -318,12 +294,15 @@ constexpr SchemaParts InspectParts(const Schema& root) {
     parts.refs = parts.refs || schema.is_ref;
     parts.needs_read_back = parts.needs_read_back || schema.needs_read_back;
     parts.may_lack_function = parts.may_lack_function || schema.may_lack_function;
+    parts.may_hide_names = parts.may_hide_names || schema.may_hide_names;
     if (schema.kind == SchemaKind::kRefused) return {.whole = false};
     if (schema.kind >= SchemaKind::kOptional && !add(schema.element)) return {.whole = false};
     if (schema.kind != SchemaKind::kMessage && schema.kind != SchemaKind::kVariant) continue;
     for (uint32_t k = 0; k < schema.count; ++k) {
       const SchemaField& field = schema.fields[k];
       if (field.kind == SchemaKind::kRefused) return {.whole = false};
+      if (field.kind < SchemaKind::kFloat && field.schema->may_hide_names)
+        parts.may_hide_names = true;
       if (field.kind > SchemaKind::kString && !add(field.schema)) return {.whole = false};
     }
   }

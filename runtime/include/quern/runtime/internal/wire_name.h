@@ -5,6 +5,8 @@
 #define QUERN_RUNTIME_INTERNAL_WIRE_NAME_H_
 
 #include <concepts>
+#include <cstddef>
+#include <iosfwd>
 #include <string>
 #include <string_view>
 #include <typeinfo>
@@ -30,6 +32,38 @@ constexpr bool IsNameUnique(const char* compilers_name) {
 // Returns shop.Order for N4shop5OrderE. Compilers agree on these names, and not on what they print.
 std::string DottedName(const std::type_info& type);
 
+// A constant that stands for the string of Source::Make(), which is called at its first use. A string variable would
+// still be empty while another variable is initialised before main(). Thread-safe.
+template <typename Source>
+struct LazyName {
+  static const std::string& Get() {
+    static const std::string* const name = new std::string(Source::Make());
+    return *name;
+  }
+
+  operator const std::string&() const { return Get(); }  // NOLINT: it stands for a string
+  operator std::string_view() const { return Get(); }    // NOLINT
+  const char* c_str() const { return Get().c_str(); }
+  const char* data() const { return Get().data(); }
+  size_t size() const { return Get().size(); }
+  bool empty() const { return Get().empty(); }
+
+  template <std::convertible_to<std::string_view> Text>
+  bool operator==(const Text& text) const {
+    return std::string_view(Get()) == std::string_view(text);
+  }
+  friend std::string operator+(LazyName, std::string_view text) {
+    return std::string(Get()).append(text);
+  }
+  friend std::string operator+(std::string text, LazyName) { return text.append(Get()); }
+  friend std::ostream& operator<<(std::ostream& out, LazyName) { return out << Get(); }
+};
+
+template <typename T>
+struct DottedNameOf {
+  static std::string Make() { return DottedName(typeid(T)); }
+};
+
 template <typename T>
 concept GivesWireName = requires {
   { T::kQuernName } -> std::convertible_to<std::string_view>;
@@ -41,11 +75,12 @@ struct WireName {};
 template <GivesWireName T>
 struct WireName<T> {
   static constexpr std::string_view kName = T::kQuernName;
+  static_assert(!kName.empty(), "the kQuernName of a type must not be empty");
 };
 template <typename T>
   requires(!GivesWireName<T> && IsNameUnique(CompilersName<T>()))
 struct WireName<T> {
-  static inline const std::string kName = DottedName(typeid(T));
+  static constexpr LazyName<DottedNameOf<T>> kName{};
 };
 
 }  // namespace quern::internal

@@ -34,7 +34,15 @@ struct WireForm {
   bool is_unsigned = false;                       // with kInteger
   bool has_layout = false;                        // with kSchema: it is read by that schema
   ProtobufType (*protobuf)() = nullptr;           // with kProtobuf
+  // For a message that carries encoded values, as a Batch does: their layout, if any, and a trial decoding of one.
+  const Schema* carried = nullptr;
+  Status (*read_carried)(std::string_view bytes) = nullptr;
 };
+
+template <typename T>
+Status DecodeAndDrop(std::string_view bytes) {
+  return Codec<T>::Decode(bytes, std::make_unique<T>().get());
+}
 
 template <typename T>
 constexpr WireForm WireFormOf() {
@@ -54,6 +62,13 @@ constexpr WireForm WireFormOf() {
     return {
         Kind::kProtobuf, nullptr, []() -> std::string_view { return T::descriptor()->full_name(); },
         false,           false,   &ProtobufTypeOf<T>};
+  } else if constexpr (requires { requires CanEncodeAndDecode<typename Codec<T>::Carried>; }) {
+    using Carried = typename Codec<T>::Carried;
+    WireForm form{Kind::kOwn};
+    form.carried = LayoutSchema<Carried>();
+    if constexpr (std::is_default_constructible_v<Carried>)
+      form.read_carried = &DecodeAndDrop<Carried>;
+    return form;
   } else {
     return {Kind::kOwn};
   }

@@ -18,7 +18,7 @@ namespace quern::internal {
 // may use the file meanwhile.
 //   NOT_FOUND  The file is empty.
 Status ReadSqliteStates(const std::string& path, const StateCatalog::Visitor& visit);
-// The same for the records of one kind, without their histories.
+// The same for the records of one kind.
 Status ReadSqliteKind(const std::string& path, const std::string& kind,
                       const StateCatalog::Visitor& visit);
 

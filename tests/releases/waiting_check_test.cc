@@ -1,0 +1,204 @@
+// The check before a deployment reads what waits beside the states: maps, messages, replies and workflows.
+
+#include <unistd.h>
+
+#include <cstdlib>
+
+#include "quern/cluster_node.h"
+#include "quern/outbox.h"
+#include "quern/runtime/call_headers.h"
+#include "quern/runtime/header_scope.h"
+#include "quern/runtime/stored_map.h"
+#include "quern/workflow.h"
+#include "releases.h"
+
+namespace quern::waiting_check_test {
+
+using namespace std::chrono_literals;
+using history_test::kPatience;
+using ::testing::ExitedWithCode;
+using testing::IsOk;
+
+namespace before {
+struct Item {
+  static constexpr std::string_view kQuernName = "test.Item";
+  int64_t debt = 0;
+  std::string note = {};
+};
+}  // namespace before
+namespace after {
+struct Item {
+  static constexpr std::string_view kQuernName = "test.Item";
+  int64_t bonus = 0;
+  std::string note = {};
+};
+}  // namespace after
+namespace declared {
+struct Item {
+  static constexpr std::string_view kQuernName = "test.Item";
+  static constexpr std::string_view kQuernChanges = "removed debt";
+  int64_t bonus = 0;
+  std::string note = {};
+};
+}  // namespace declared
+
+struct Fill {};
+template <typename T>
+struct ShelfApi : Protocol<T(Fill)> {
+  static constexpr std::string_view kKind = "shelf";
+};
+template <typename T>
+struct SinkApi : Protocol<Confirmation(Batch<T>)> {
+  static constexpr std::string_view kKind = "sink";
+};
+
+template <typename T>
+struct Sink : Grain<SinkApi<T>> {
+  StatusOr<Confirmation> On(const Batch<T>&) { return absl::UnavailableError("closed"); }
+};
+
+// The key says which part it fills. A large map has more rows than a listing of the states includes.
+template <typename T>
+struct Shelf : Grain<ShelfApi<T>> {
+  StatusOr<T> On(const Fill&, Context& context) {
+    if (this->key() == "outbox") count.Send(context.Grain<SinkApi<T>>("main"), T{5});
+    for (int i = 0; this->key() == "map" && i < 6; ++i)
+      items.Set(i, T{5, std::string(900'000, 'x')});
+    return count.SaveThen(T{5});
+  }
+
+  StateWithOutbox<int64_t, T> count{this};
+  StoredMap<int, T> items{this, "items"};
+};
+
+struct ShelfWithoutParts : Grain<ShelfApi<before::Item>> {
+  before::Item On(const Fill&) { return {}; }
+
+  State<int64_t> count{this};
+};
+
+struct NeedsASystem : Grain<ShelfApi<before::Item>> {
+  NeedsASystem() { throw std::logic_error("no System"); }
+  before::Item On(const Fill&) { return {}; }
+};
+
+struct Go {};
+struct TripApi : WorkflowApi<void(Fill), Go> {
+  static constexpr std::string_view kKind = "trip";
+};
+template <typename T>
+struct Trip : Workflow<TripApi> {
+  explicit Trip(std::string first) : step(std::move(first)) {}
+
+  Status Run(const Fill&, Flow& flow) {
+    const auto item = flow.Step(step, [](const Attempt&) { return T{5}; });
+    return item.ok() ? flow.Await<Go>("go").status() : item.status();
+  }
+
+  std::string step;
+};
+
+class WaitingCheckTest : public ::testing::Test {
+ protected:
+  // A child runs the test again up to its own check, so it gets the folder through its environment.
+  WaitingCheckTest() {
+    GTEST_FLAG_SET(death_test_style, "threadsafe");
+    if (std::getenv(kFolder) != nullptr)
+      return;  // NOLINT(concurrency-mt-unsafe): no other thread runs yet
+    setenv(kFolder, folder_.emplace().path().c_str(), 1);  // NOLINT(concurrency-mt-unsafe)
+  }
+  ~WaitingCheckTest() override { unsetenv(kFolder); }  // NOLINT(concurrency-mt-unsafe)
+
+  static ClusterNodeOptions OptionsWith(std::vector<HostedKind> kinds) {
+    kinds.emplace_back(SchedulesKind());
+    ClusterNodeOptions options{.cluster = "shop", .kinds = std::move(kinds)};
+    options.data = std::getenv(kFolder);  // NOLINT(concurrency-mt-unsafe)
+    options.log = LogLevel::kError;
+    return options;
+  }
+
+  template <typename T>
+  static std::vector<HostedKind> Shelves() {
+    return {KindOf<Shelf<T>>({.keep_replies = 1h}), KindOf<Sink<T>>()};
+  }
+
+  void RunFirstRelease(std::vector<HostedKind> kinds,
+                       const std::function<void(ClusterNode&)>& use) {
+    if (folder_.has_value()) use(*ClusterNode::Start(OptionsWith(std::move(kinds))).value());
+  }
+
+  void FillShelf(const std::string& key) {
+    RunFirstRelease(Shelves<before::Item>(), [&](ClusterNode& node) {
+      std::optional<HeaderScope> keyed;
+      if (key == "reply") keyed.emplace(Headers{{kIdempotencyKeyHeader, "one"}});
+      EXPECT_THAT(node.Grain<ShelfApi<before::Item>>(key).Ask(Fill{}, kPatience), IsOk());
+    });
+  }
+
+  static void Check(std::vector<HostedKind> kinds) {
+    dup2(STDERR_FILENO, STDOUT_FILENO);
+    ClusterNodeOptions options = OptionsWith(std::move(kinds));
+    options.check_release = true;
+    ClusterNode::Start(options).IgnoreError();
+  }
+
+  static constexpr char kFolder[] = "WAITING_CHECK_TEST_FOLDER";
+
+  std::optional<TempFolder> folder_;
+};
+
+TEST_F(WaitingCheckTest, ItReadsTheEntriesOfALargeMap) {
+  FillShelf("map");
+
+  EXPECT_EXIT(Check(Shelves<declared::Item>()), ExitedWithCode(0), "Nothing would be refused");
+  EXPECT_EXIT(Check(Shelves<after::Item>()), ExitedWithCode(1),
+              "such as map: the entry .* StoredMap .*removed debt");
+}
+
+TEST_F(WaitingCheckTest, ItReadsTheMessagesOfAnOutbox) {
+  FillShelf("outbox");
+
+  EXPECT_EXIT(Check(Shelves<declared::Item>()), ExitedWithCode(0), "Nothing would be refused");
+  EXPECT_EXIT(Check(Shelves<after::Item>()), ExitedWithCode(1),
+              "its outbox has a test.Item for the kind sink: .*removed debt");
+  EXPECT_EXIT(Check({KindOf<ShelfWithoutParts>()}), ExitedWithCode(1),
+              "an outbox, which its class lacks");
+}
+
+TEST_F(WaitingCheckTest, ItReadsStoredReplies) {
+  FillShelf("reply");
+
+  EXPECT_EXIT(Check(Shelves<declared::Item>()), ExitedWithCode(0), "Nothing would be refused");
+  EXPECT_EXIT(Check(Shelves<after::Item>()), ExitedWithCode(1),
+              "such as reply: a stored reply: .*removed debt");
+}
+
+TEST_F(WaitingCheckTest, ItFailsForWhatTheRunningReleaseMaySendAndForWhatItCannotCheck) {
+  FillShelf("nothing");
+
+  EXPECT_EXIT(Check(Shelves<after::Item>()), ExitedWithCode(1),
+              "possible: the reply to .*Fill: .*removed debt");
+  EXPECT_EXIT(Check({KindOf<NeedsASystem>()}), ExitedWithCode(2), "not checked: shelf");
+}
+
+TEST_F(WaitingCheckTest, ItNamesTheWorkflowsThatWouldStall) {
+  const auto trips = []<typename T = before::Item>(uint32_t version, const char* step) {
+    return std::vector<HostedKind>{WorkflowKind<Trip<T>>({.version = version}, std::string(step))};
+  };
+  RunFirstRelease(trips(2, "pack"), [](ClusterNode& node) {
+    const auto trip = node.Grain<TripApi>("rome");
+    ASSERT_THAT(trip.Ask(Fill{}, kPatience), IsOk());
+    const Time deadline = SystemClock().Now() + kPatience;
+    while (trip.Ask(DescribeWorkflow{}, kPatience).value().steps.size() < 2)
+      ASSERT_LT(SystemClock().Now(), deadline);
+  });
+
+  EXPECT_EXIT(Check(trips(3, "pack")), ExitedWithCode(0), "trip: 1 state");
+  EXPECT_EXIT(Check(trips(1, "pack")), ExitedWithCode(1),
+              "such as rome: the workflow would stall: it has version 2");
+  EXPECT_EXIT(Check(trips(2, "book")), ExitedWithCode(1), "step 1 was \"pack\"");
+  EXPECT_EXIT(Check(trips.operator()<after::Item>(2, "pack")), ExitedWithCode(1),
+              "result of \"pack\" does not parse");
+}
+
+}  // namespace quern::waiting_check_test
