@@ -165,6 +165,19 @@ TEST(StateJsonTest, EachDamagedByteStillGivesJson) {
   }
 }
 
+TEST(StateJsonTest, ABareNumberHasTheTypeThatTheKindDescribesForItsVersion) {
+  const internal::KindDescription kind{
+      .sorts = {{1, internal::ValueSort::kInteger}, {2, internal::ValueSort::kReal}}};
+  const auto shown = [&](auto number, uint32_t version) {
+    return ShowState(RecordWith(StoredBytes(number), version), false, kind).value().value_json();
+  };
+
+  EXPECT_EQ(shown(int64_t{5000}, 1), "5000");
+  EXPECT_EQ(shown(INT64_MAX, 1), "\"9223372036854775807\"");
+  EXPECT_EQ(shown(0.1, 2), "0.1");
+  EXPECT_EQ(shown(int64_t{5000}, 3), "\"iBMAAAAAAAA=\"");
+}
+
 TEST(StateJsonTest, ALayoutOfANewerVersionIsNamedAsTheReason) {
   std::string bytes = StoredBytes(depot::Label{"a"});
   bytes[static_cast<size_t>(internal::SplitLayout(bytes).layout.data() - bytes.data())] = 2;

@@ -1,6 +1,9 @@
 #include "json/state_json.h"
 
 #include <algorithm>
+#include <array>
+#include <charconv>
+#include <cmath>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -105,6 +108,33 @@ void ShowBytes(const std::string& bytes, absl::string_view why, v1::StateRespons
   }
 }
 
+// Returns false unless the bytes are a number of that sort. A number that JavaScript would change becomes a string.
+bool ShowNumber(const std::string& bytes, internal::ValueSort sort, v1::StateResponse& shown) {
+  constexpr int64_t kExactMax = int64_t{1} << 53;
+  int64_t integer = 0;
+  double real = 0;
+  std::string text;
+  bool is_quoted = false;
+  if (sort == internal::ValueSort::kInteger && Codec<int64_t>::Decode(bytes, &integer).ok()) {
+    text = absl::StrCat(integer);
+    is_quoted = integer > kExactMax || integer < -kExactMax;
+    if (integer < 0) {
+      shown.add_notes(absl::StrCat("If its type is uint64_t, the value is ",
+                                   static_cast<uint64_t>(integer), "."));
+    }
+  } else if (sort == internal::ValueSort::kReal && Codec<double>::Decode(bytes, &real).ok()) {
+    std::array<char, 32> digits = {};
+    text.assign(digits.data(),
+                std::to_chars(digits.data(), digits.data() + digits.size(), real).ptr);
+    is_quoted = !std::isfinite(real);
+  } else {
+    return false;
+  }
+  shown.set_form("number");
+  shown.set_value_json(is_quoted ? "\"" + text + "\"" : text);
+  return true;
+}
+
 void ShowValue(const std::string& bytes, bool as_http, v1::StateResponse& shown) {
   const internal::DescribedValue value = internal::SplitLayout(bytes);
   if (value.layout.empty()) {
@@ -143,7 +173,8 @@ void ShowEntries(const internal::StoredPart& map, bool as_http, v1::StateRespons
 
 }  // namespace
 
-StatusOr<v1::StateResponse> ShowState(const StoredState& stored, bool as_http) {
+StatusOr<v1::StateResponse> ShowState(const StoredState& stored, bool as_http,
+                                      const internal::KindDescription& kind) {
   const std::string target = stored.id.ToString();
   const Status missing =
       absl::NotFoundError(target + " has no stored state: it has saved none, or has cleared it");
@@ -175,7 +206,9 @@ StatusOr<v1::StateResponse> ShowState(const StoredState& stored, bool as_http) {
   shown.set_schema_version(value.version);
   shown.set_bytes(static_cast<double>(value.bytes.size()));
   const bool may_fit = value.bytes.size() <= kAnswerBytesMax;
-  if (may_fit) ShowValue(value.bytes, as_http, shown);
+  const auto sort = kind.sorts.find(value.version);
+  const bool is_number = sort != kind.sorts.end() && ShowNumber(value.bytes, sort->second, shown);
+  if (may_fit && !is_number) ShowValue(value.bytes, as_http, shown);
   if (may_fit && shown.value_json().size() <= kStateJsonBytesMax) return shown;
   return absl::ResourceExhaustedError(absl::StrCat(
       "the state of ", target, " is too large to show: it has ", value.bytes.size(),

@@ -12,6 +12,7 @@
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/internal/stored_grains.h"
 #include "quern/datacenter/internal/home_lookup.h"
+#include "quern/runtime/internal/description_place.h"
 #include "quern/runtime/internal/encoded_target.h"
 #include "quern/runtime/internal/system_access.h"
 
@@ -30,10 +31,8 @@ class StateReader {
   StatusOr<StoredState> Read() const {
     const StatusOr<uint64_t> term = TermOfHome();
     if (!term.ok()) return term.status();
-    StateStore* const store = internal::EncodedTarget::StoreOfKind(node_.system, id_.kind);
     const auto& stores = node_.system.Service<cluster::internal::StoredGrains>();
-    if (store != &internal::StateStoreOf(node_.system) || !stores.has_own())
-      return ReadProgramsStore(store);
+    if (!IsInNodesStores()) return ReadProgramsStore(id_);
     if (!stores.has_global()) return stores.FindOwn(id_, Left());
     const GrainPlacement& placement = *internal::PlacementOf(node_.system, id_.kind);
     const datacenter::HomeLookup lookup{
@@ -45,7 +44,28 @@ class StateReader {
     return lookup.Find(id_);
   }
 
+  // Returns the description of the grain's kind, from the first store that knows this schema version.
+  StatusOr<internal::KindDescription> Describe(uint32_t version) const {
+    const GrainId id = internal::DescriptionId(id_.kind);
+    const auto& stores = node_.system.Service<cluster::internal::StoredGrains>();
+    if (!IsInNodesStores()) return DescriptionIn(ReadProgramsStore(id));
+    auto own = DescriptionIn(stores.FindOwn(id, Left()));
+    if (!own.ok() || own->sorts.contains(version) || !stores.has_global()) return own;
+    return DescriptionIn(stores.FindGlobal(id, Left()));
+  }
+
  private:
+  static StatusOr<internal::KindDescription> DescriptionIn(const StatusOr<StoredState>& found) {
+    if (!found.ok()) return found.status();
+    return internal::DecodeDescription(found->snapshot);
+  }
+
+  StateStore* Store() const { return internal::EncodedTarget::StoreOfKind(node_.system, id_.kind); }
+  bool IsInNodesStores() const {
+    return Store() == &internal::StateStoreOf(node_.system) &&
+           node_.system.Service<cluster::internal::StoredGrains>().has_own();
+  }
+
   Duration Left() const {
     return std::max<Duration>(deadline_ - SystemClock().Now(), std::chrono::milliseconds(1));
   }
@@ -67,16 +87,15 @@ class StateReader {
     return absl::UnavailableError("its home " + place->home + " is moving; try again");
   }
 
-  StatusOr<StoredState> ReadProgramsStore(StateStore* store) const {
-    auto* const catalog = dynamic_cast<StateCatalog*>(store);
+  StatusOr<StoredState> ReadProgramsStore(const GrainId& id) const {
+    auto* const catalog = dynamic_cast<StateCatalog*>(Store());
     if (catalog == nullptr) {
       return absl::FailedPreconditionError(
           "the program has given its kind a store that is no quern::StateCatalog, which only an "
           "activation can read; use \"quern ask\"");
     }
     const Duration left = Left();
-    return internal::BlockFor<StoredState>(left,
-                                           [&](auto done) { catalog->Find(id_, left, done); });
+    return internal::BlockFor<StoredState>(left, [&](auto done) { catalog->Find(id, left, done); });
   }
 
   LocalNode& node_;
@@ -92,13 +111,17 @@ Status ReadState(const Call& call, const v1::StateRequest& request, v1::StateRes
     return absl::InvalidArgumentError("\"" + name + "\" is no grain: write KIND/KEY");
   const auto target = internal::EncodedTarget::Find(call.node.system, name);
   if (!target.ok()) return target.status();
-  const StatusOr<StoredState> stored =
-      StateReader(call, *target, GrainId(name.substr(0, slash), name.substr(slash + 1))).Read();
+  const StateReader reader(call, *target, GrainId(name.substr(0, slash), name.substr(slash + 1)));
+  const StatusOr<StoredState> stored = reader.Read();
   if (!stored.ok()) {
     return {stored.status().code(), absl::StrCat(call.node.name, " cannot read the state of ", name,
                                                  ": ", stored.status().message())};
   }
   StatusOr<v1::StateResponse> shown = ShowState(*stored, request.as_http());
+  if (shown.ok() && shown->form() != "fields" && shown->bytes() == sizeof(int64_t)) {
+    const StatusOr<internal::KindDescription> kind = reader.Describe(shown->schema_version());
+    if (kind.ok()) shown = ShowState(*stored, request.as_http(), *kind);
+  }
   if (!shown.ok()) return shown.status();
   call.NoteChange(name, "read the state");
   response = *std::move(shown);
