@@ -14,5 +14,6 @@ quern_cc_test(
   DEPS quern::postgres_state_store quern::local_postgres quern::node quern::sqlite_state_store quern::runtime_testing
        PkgConfig::QUERN_PQ PkgConfig::SQLITE3 absl::strings absl::synchronization
   LABELS integration)
+quern_unit(quern_releases_test waiting waiting_check)
 # It shares the result of initdb with tests/postgres.
 target_compile_definitions(quern_releases_test PRIVATE QUERN_POSTGRES_TEMPLATE="${CMAKE_CURRENT_BINARY_DIR}/../postgres/data")

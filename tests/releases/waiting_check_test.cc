@@ -129,8 +129,7 @@ class WaitingCheckTest : public ::testing::Test {
 
   void FillShelf(const std::string& key) {
     RunFirstRelease(Shelves<before::Item>(), [&](ClusterNode& node) {
-      std::optional<HeaderScope> keyed;
-      if (key == "reply") keyed.emplace(Headers{{kIdempotencyKeyHeader, "one"}});
+      const HeaderScope keyed({{key == "reply" ? kIdempotencyKeyHeader : "unused", "one"}});
       EXPECT_THAT(node.Grain<ShelfApi<before::Item>>(key).Ask(Fill{}, kPatience), IsOk());
     });
   }

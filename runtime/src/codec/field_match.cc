@@ -100,7 +100,7 @@ void FieldMatch::JoinRenamed(const Side& written, const DeclaredChanges& changes
   }
 }
 
-// What has no name of its own, or shares it with another alternative, has only its position.
+// A field without a name, or an alternative that shares its name, has only its position.
 void FieldMatch::JoinByPosition(const Side& written, const Side& read) {
   for (size_t i = 0; i < std::min(fates_.size(), taken_.size()); ++i) {
     const Layout::Field& field = written.node.fields[i];

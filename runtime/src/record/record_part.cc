@@ -69,6 +69,8 @@ StatusOr<RowPage> RecordPart::ReadRows(RowRange range) {
 StatusOr<std::vector<StoredRow>> RecordPart::ReadAllRows() {
   std::vector<StoredRow> rows;
   if (row_count() == 0) return rows;
+  // The check of a release loads a record with all its rows outside a System.
+  if (record_.host() == nullptr) return WithRecentRows(name_, record_.image().part(name_), {});
   const WriteQueue::Front front(record_.queue());
   RowRange range{.part = name_, .count_max = kRowsPerLoad};
   for (bool has_more = true; has_more;) {
