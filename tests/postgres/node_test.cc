@@ -156,7 +156,16 @@ TEST_F(SeparateStoreTest, ADumpOfARunningClusterServesOnItsControlPlaneAndOnANew
                                     "--file=" + dump}),
               0);
 
-    EXPECT_THAT(Visit(On(plane, restored->url())), IsOkAndHolds(41)) << plane;
+    // Only the old control plane shows that the dump lacks a save.
+    ClusterNodeOptions options = On(plane, restored->url());
+    if (std::string(plane) == "old") {
+      const Status refused = Visit(options).status();
+      ASSERT_THAT(refused, StatusIs(Code::kDataLoss, HasSubstr("QUERN_ACCEPT_LOSS=")));
+      const std::string text(refused.message());
+      options.accept_loss = {text.substr(text.rfind('=') + 1, 12)};
+    }
+
+    EXPECT_THAT(Visit(options), IsOkAndHolds(41)) << plane;
   }
 }
 
