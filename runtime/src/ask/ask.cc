@@ -319,7 +319,7 @@ bool AskAndWait(Cell* cell, Envelope* envelope, void* slot, const AskOptions& op
   return answered;
 }
 
-void NoteFailedAsk(const Status& status) {
+void NoteHandlerError(const Status& status) {
   const Turn* const turn = CurrentTurn();
   if (turn != nullptr && turn->disposition == Disposition::kFinish) turn->NoteFailure(status);
 }

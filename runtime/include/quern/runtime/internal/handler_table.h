@@ -339,7 +339,7 @@ decltype(auto) CallHandler(Target& target, Envelope* e, Context& context) {
 void ReportFailedTell(const Envelope& envelope, const Status& status);
 
 // Notes an error that a handler returned for an ask, whether or not the asker still waits.
-void NoteFailedAsk(const Status& status);
+void NoteHandlerError(const Status& status);
 
 // Answers an ask with what the handler returned. For a tell, reports an error.
 template <typename R, typename Return>
@@ -347,7 +347,7 @@ void AnswerWith(Envelope* e, Return reply) {
   if (e->is_ask()) {
     if constexpr (!std::is_same_v<Return, R>) {
       if (!reply.ok()) [[unlikely]]
-        NoteFailedAsk(StatusOf(reply));
+        NoteHandlerError(StatusOf(reply));
     }
     if (!ClaimReply(e)) return;
     [[maybe_unused]] const auto* const slot =
