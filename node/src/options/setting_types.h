@@ -43,6 +43,15 @@ struct Address : Text {
   static constexpr SettingType kType = {ValueKind::kText, "ADDRESS", "an address in quotes"};
 };
 
+// Names one event that an operator accepts. A word, so that `false` in a file names none.
+struct Id : Text {
+  static constexpr SettingType kType = {ValueKind::kWord, "ID", "the id that the refusal names"};
+  static bool Parse(const std::string& text, std::string& field) {
+    field = ParseYesOrNo(text) == false ? "" : text;
+    return true;
+  }
+};
+
 struct Url : Text {
   static constexpr SettingType kType = {ValueKind::kUrl, "URL",
                                         "one text in quotes, with commas between several servers"};
