@@ -35,6 +35,7 @@ def _compute(node: ast.expr, known: dict[str, int]) -> int:
 def compute(expression: str, known: dict[str, int]) -> int:
     """Returns the value of integer arithmetic in C++ over numbers, durations and `known` constants. Raises ValueError."""
     text = expression.replace("Duration::max()", str(NEVER)).replace("'", "").replace("{", "(").replace("}", ")")
+    text = text.replace("UINT32_MAX", str(2**32 - 1))
     text = re.sub(r"\b(?:\w+::)+|\b(?:size_t|u?int\d+_t)\b", "", text)
     text = re.sub(r"(?<=\d)[uUlL]+\b", "", text)
     try:
