@@ -64,7 +64,13 @@ class Planner : public Grain<PlanApi> {
   void OnDeactivate(const Status&) override {
     Write(After(seconds(1), Note{"late"}) == 0 ? "gone" : "gone, with a timer");
   }
-  Status On(const Plan& m) { return Cron(m.expression, m.zone, Note{"tick"}).status(); }
+  Status On(const Plan& m) {
+    if (!m.zone.empty() || !m.expression.starts_with("in ")) {
+      return Cron(m.expression, m.zone, Note{"tick"}).status();
+    }
+    After(m.expression == "in five minutes" ? minutes(5) : Duration::max(), Note{"tick"});
+    return absl::OkStatus();
+  }
   void On(const Note& m) { Write(m.text); }
   void On(const Wait&) {
     Write("waits");
@@ -191,6 +197,16 @@ TEST_F(GrainTimersTest, TicksNeverActivateAGrain) {
   EXPECT_EQ(scene_.journal.Text(), "tick, tick, gone");
   EXPECT_EQ(system_.CountGrains(), 0u);
   EXPECT_FALSE(system_.Peek<PlanApi>("a").has_value());
+}
+
+TEST_F(GrainTimersTest, AnIdleGrainWaitsForASingleTickUnlessThatNeverComes) {
+  auto grain = Hosted({.idle_timeout = minutes(2)});
+  ASSERT_TRUE(grain.Ask(Plan{"in five minutes"}).ok());
+  ASSERT_TRUE(grain.Ask(Plan{"in all eternity"}).ok());
+
+  TicksWithin(minutes(12), minutes(1));
+
+  EXPECT_EQ(scene_.journal.Text(), "tick, gone");
 }
 
 TEST_F(GrainTimersTest, ATickForADeactivatedGrainIsDropped) {

@@ -302,8 +302,9 @@ TEST_F(TimersTest, CronFollowsTheCalendarOfItsTimeZone) {
   EXPECT_EQ(Ticks(), 2);
 }
 
-TEST_F(TimersTest, CronAcceptsAStepBeyondItsFieldAsItAlwaysHas) {
-  EXPECT_TRUE(ticker_.Ask(ByCalendar{"0 */90 * * * *", "UTC"}).ok());
+TEST_F(TimersTest, CronRefusesFormsThatWouldTickAtOtherTimes) {
+  for (const char* form : {"0 */90 * * * *", "0 0 9 ? * 2-6"})
+    EXPECT_EQ(ticker_.Ask(ByCalendar{form, "UTC"}).code(), absl::StatusCode::kInvalidArgument);
 }
 
 TEST_F(TimersTest, CronSkipsMissedTicks) {

@@ -7,6 +7,8 @@
 #include "cell/turn.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/cron_days.h"
+#include "quern/runtime/internal/cron_steps.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/logger.h"
 #include "scheduler/call_keys.h"
@@ -164,6 +166,13 @@ bool ActorTimers::Resume(Turn& turn, TimerId id) {
   Push(slot);
   SetAlarm(turn);
   return true;
+}
+
+bool ActorTimers::HasSingleTickAhead(Time now) const {
+  return std::ranges::any_of(queue_, [&](const auto& queued) {
+    const bool means_never = queued.first - now > kTimerDelayMax / 2;
+    return timers_[queued.second].kind == TimerKind::kOnce && !means_never;
+  });
 }
 
 std::vector<TimerInfo> ActorTimers::List(Turn& turn) const {
@@ -385,6 +394,8 @@ StatusOr<TimerId> StartCron(Cell* cell, std::string_view expression, std::string
                             std::unique_ptr<TickSource> tick) {
   StatusOr<CronSchedule> schedule = CronSchedule::Parse(expression, zone);
   if (!schedule.ok()) return schedule.status();
+  if (Status steps = CheckCronSteps(expression); !steps.ok()) return steps;
+  if (Status days = CheckCronDays(expression); !days.ok()) return days;
   const StatusOr<ActorTimers*> timers = TimersToAddTo(cell);
   if (!timers.ok()) return timers.status();
   return (*timers)->StartCron(*CurrentTurn(), *std::move(schedule), std::move(tick));

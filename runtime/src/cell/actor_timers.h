@@ -40,6 +40,8 @@ class ActorTimers {
   bool Pause(Turn& turn, TimerId id);
   bool Resume(Turn& turn, TimerId id);
   std::vector<TimerInfo> List(Turn& turn) const;
+  // Returns true if a timer that does not repeat is running.
+  bool HasSingleTickAhead(Time now) const;
   void CancelAll();
 
   // Sends the ticks that are due. The cell's turn calls it after a signal. Throws what the copy

@@ -231,7 +231,11 @@ TurnResult Activation::OnSignals(Turn& turn, uint32_t bits) {
   }
   if ((bits & kIdleSignal) == 0) return TurnResult::kContinue;
   // The timer may have fired on another worker, whose last reading of the clock is later than this one's.
-  const bool idle = !waited && idleness_.IsIdle(turn.worker->ReadClock());
+  const Time now = turn.worker->ReadClock();
+  const ActorTimers* const timers = object_.Timers(/*make=*/false);
+  const bool awaits_tick =
+      kind_->options.ticks_keep_active && timers != nullptr && timers->HasSingleTickAhead(now);
+  const bool idle = !waited && !awaits_tick && idleness_.IsIdle(now);
   return store_turn_.MayEnd(idle, kIdleSignal) ? End(turn, Status()) : TurnResult::kContinue;
 }
 

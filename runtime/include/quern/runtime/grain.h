@@ -84,7 +84,8 @@ struct GrainOptions {
   // arrive, a timeout below 100 ms is checked only every 100 ms. Open Deferreds and asks under way
   // count as messages until they end.
   Duration idle_timeout = kGrainIdleDefault;
-  // False: the ticks of the grain's timers do not count as messages for `idle_timeout`.
+  // False: the ticks of the grain's timers do not count as messages for `idle_timeout`, and an idle
+  // grain does not wait for those of After().
   bool ticks_keep_active = true;
   // How often an activation is tried, each time with a new object, after a pause of 50 ms that
   // doubles up to 30 s. Only failures that may pass are tried again: UNAVAILABLE,
