@@ -347,16 +347,12 @@ TEST(UnknownFieldsTest, AFieldFollowsTheKeyOfItsEntry) {
   EXPECT_EQ(read.at(1).name + read.at(1).note + "," + read.at(3).note, "mategreen,");
 }
 
-TEST(UnknownFieldsTest, AnUnknownAlternativeStaysUntilItIsReplaced) {
+TEST(UnknownFieldsTest, AnUnknownAlternativeIsNotTakenForMonostate) {
   using Old = std::variant<std::monostate, Paid>;
   using New = std::variant<std::monostate, Paid, Refunded>;
-  const std::string bytes = Stored(New(Refunded{3}));
 
-  const std::string untouched = Resaved<Old>(bytes, [](Old&) {}).value();
-  const std::string replaced = Resaved<Old>(bytes, [](Old& old) { old = Paid{1}; }).value();
-
-  EXPECT_EQ(std::get<Refunded>(Read<New>(untouched).value()).cents, 3);
-  EXPECT_EQ(std::get<Paid>(Read<New>(replaced).value()).cents, 1);
+  EXPECT_EQ(Read<Old>(Stored(New(Refunded{3}))).status().code(), absl::StatusCode::kDataLoss);
+  EXPECT_EQ(std::get<Paid>(Read<Old>(Stored(New(Paid{1}))).value()).cents, 1);
 }
 
 TEST(UnknownFieldsTest, TheRecordDoesNotGrowWithItsSaves) {

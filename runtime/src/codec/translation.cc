@@ -165,14 +165,10 @@ Status Translation::AppendValue(const Pair& pair, const WireField& field, std::s
   return absl::OkStatus();
 }
 
-// Only std::monostate stands for the alternatives that a program lacks.
 Status Translation::Refusal(const Pair& pair, uint32_t number) const {
   const Route route = RouteOf(pair, number);
   if (route.conflict != 0) return Conflict(pair, number);
-  const Layout::Node& read = to_.nodes[pair.to];
-  if (route.number != 0 || !read.is_variant) return absl::OkStatus();
-  if (!read.fields.empty() && LabelOf(to_, read, read.fields.front()) == "monostate")
-    return absl::OkStatus();
+  if (route.number != 0 || !to_.nodes[pair.to].is_variant) return absl::OkStatus();
   return CannotTranslate("cannot read " + NameOf(pair, number) +
                          ": this program does not have that alternative of the variant");
 }

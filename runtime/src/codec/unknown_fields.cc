@@ -62,11 +62,6 @@ class FieldMerge {
       const uint32_t number = translation_.RouteOf(pair, field.number).number;
       (number == 0 ? unknown : known[number]).push_back(field);
     }
-    if (translation_.to().nodes[pair.to].is_variant && !unknown.empty()) {
-      // An unknown alternative was read as std::monostate. It stays unless that is replaced.
-      if (fresh == std::string_view("\x0a\x00", 2)) return AppendUnknown(pair, unknown, out);
-      unknown.clear();
-    }
     Fields own;
     for (const WireField& field : FieldsOf(fresh)) own[field.number].push_back(field);
     for (const auto& [number, values] : own) {

@@ -262,11 +262,9 @@ bool ValueReader::Variant(const Schema& schema, WireInput body, void* value) {
     is_known = true;
   }
   if (is_known) return true;
-  // A oneof that is not set stands for an empty struct as the first alternative. An unknown alternative
-  // stands only for std::monostate.
+  // A oneof that is not set stands for an empty struct as the first alternative.
   const Schema& first = *schema.fields[0].schema;
-  if (first.kind != SchemaKind::kMessage || first.count != 0 ||
-      (!is_unset && !StructName(first).ends_with("::monostate"))) {
+  if (first.kind != SchemaKind::kMessage || first.count != 0 || !is_unset) {
     return Unknown("this program does not have that alternative of the variant");
   }
   schema.renew(value, 0);
