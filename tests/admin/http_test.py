@@ -288,19 +288,30 @@ class AccessTest(NodeTest):
 
         self.assertIn(b"HTTP/1.1 200", read_all(connection))
 
-    def test_a_revocation_list_is_not_ignored_in_silence(self):
+    def test_a_revoked_certificate_is_refused(self):
         server, root = self.certificate("server"), self.certificate("root")
+        good, bad = (self.certificate(name, "-CA", root[0], "-CAkey", root[1]) for name in ("good", "bad"))
         (self.folder / "index").touch()
         (self.folder / "ca.conf").write_text(f"[ca]\ndefault_ca = own\n[own]\ndatabase = {self.folder}/index\ndefault_md = default\n")
-        revoked = subprocess.run(["openssl", "ca", "-gencrl", "-crldays", "1", "-config", self.folder / "ca.conf", "-cert", root[0],
-                                  "-keyfile", root[1]], check=True, capture_output=True).stdout
+        authority = ["openssl", "ca", "-config", self.folder / "ca.conf", "-cert", root[0], "-keyfile", root[1]]
+        subprocess.run([*authority, "-revoke", bad[0]], check=True, capture_output=True)
+        revoked = subprocess.run([*authority, "-gencrl", "-crldays", "1"], check=True, capture_output=True).stdout
         (self.folder / "list.pem").write_bytes(revoked)
         (self.folder / "both.pem").write_bytes(root[0].read_bytes() + revoked)
+        files = {"admin_certificate_file": server[0], "admin_private_key_file": server[1]}
+        node = self.start("both", admin_ca_file=self.folder / "both.pem", **files).serving()
 
-        for name, expected in (("both", "ignores revocation lists"), ("list", "only a revocation list")):
-            node = self.start(name, admin_certificate_file=server[0], admin_private_key_file=server[1],
-                              admin_ca_file=self.folder / f"{name}.pem")
-            node.wait_for(expected, PATIENCE, "the port says what it does with the list")
+        def answer_to(client):
+            context = ssl.create_default_context(cafile=server[0])
+            context.load_cert_chain(*client)
+            with context.wrap_socket(connect(node), server_hostname="127.0.0.1") as connection:
+                connection.sendall(f"GET {OVERVIEW} HTTP/1.1\r\nHost: {node.address}\r\nConnection: close\r\n\r\n".encode())
+                return connection.recv(100)
+
+        self.assertIn(b"HTTP/1.1 200", answer_to(good))
+        with self.assertRaises(OSError):
+            answer_to(bad)
+        self.start("list", admin_ca_file=self.folder / "list.pem", **files).wait_for("only a revocation list", PATIENCE, "the start fails")
 
     def test_wrong_options_name_their_variable(self):
         taken = self.start("first").serving().address

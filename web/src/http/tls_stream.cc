@@ -154,9 +154,9 @@ Status Unusable(const std::string& option, const std::string& wanted, const Stat
 }
 
 // OpenSSL also loads revocation lists from the file, and succeeds with those alone
-// (SSL_CTX_load_verify_locations(3)). The port does not consult them.
-Status CheckAuthorities(SSL_CTX* native, const std::string& file, const HttpServerOptions& server,
-                        Logger& logger) {
+// (SSL_CTX_load_verify_locations(3)). It consults them only with a flag, and then refuses a client
+// whose authority has no valid list (X509_VERIFY_PARAM_set_flags(3)).
+Status UseRevocationLists(SSL_CTX* native, const HttpServerOptions& server) {
   const auto* const objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(native));
   const int count = sk_X509_OBJECT_num(objects);
   int lists = 0;
@@ -167,12 +167,7 @@ Status CheckAuthorities(SSL_CTX* native, const std::string& file, const HttpServ
     return absl::InvalidArgumentError(server.prefix +
                                       ".ca_file has no certificate, only a revocation list");
   }
-  if (lists > 0) {
-    logger.Log(
-        LogLevel::kWarn,
-        server.name + " ignores revocation lists: to lock a client out, change the authority",
-        {{"file", file}});
-  }
+  if (lists > 0) X509_STORE_set_flags(SSL_CTX_get_cert_store(native), X509_V_FLAG_CRL_CHECK);
   return absl::OkStatus();
 }
 
@@ -198,8 +193,7 @@ StatusOr<std::unique_ptr<TlsContext>> Load(const Options& options, const HttpSer
   used = support::TrustAuthorities(native, options.ca_file);
   if (!used.ok())
     return Unusable(server.prefix + ".ca_file", "the certificate of an authority", used);
-  if (Status usable = CheckAuthorities(native, options.ca_file, server, logger); !usable.ok())
-    return usable;
+  if (Status usable = UseRevocationLists(native, server); !usable.ok()) return usable;
   // A client without a certificate still gets the health checks.
   loaded->context.set_verify_mode(ssl::verify_peer);
   return loaded;
