@@ -112,7 +112,8 @@ const LogPosition* SlowestProtected(const StoreListing& listing, const LogSpec& 
 Status HeldBy(std::string_view subscriber, const LogSpec& log) {
   return absl::ResourceExhaustedError(absl::StrCat(
       "it is full, and its oldest messages are unread by the subscription ", Quote(subscriber),
-      "; let that read on, or raise the limit of the log. A name that is closed holds the log for ",
+      "; let that read on, drop it, or raise the limit of the log. A closed name holds the log "
+      "for ",
       absl::FormatDuration(absl::FromChrono(log.protect_names_for))));
 }
 

@@ -96,7 +96,7 @@ struct LogSpec {
   size_t records_max = 1'000'000;
   // For hubs of topics, which should all agree: a publish is refused if it would remove an unread
   // message of a subscription whose name has been in use within this time. 0: never.
-  Duration protect_names_for = std::chrono::minutes(5);
+  Duration protect_names_for = std::chrono::hours(7 * 24);
 };
 
 // The place of a named subscriber in a log.
