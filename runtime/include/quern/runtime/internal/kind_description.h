@@ -119,7 +119,7 @@ struct KindDescription {
   bool has_all_json_forms = false;        // false until a refresh has seen all states
   RefreshCursor refresh = {};
   std::map<std::string, ProjectionVersions> projections = {};
-  // Those that an earlier Quern has taken for granted. They are derived once, when its record is decoded.
+  // An earlier Quern has taken these renames for granted. They are derived once, when its record is decoded.
   std::optional<Renames> renames = {};
   // By event type, or "" for the value: the first layout that has named enumerators below 0 or above 127.
   std::map<std::string, std::string> first_far_layouts = {};
