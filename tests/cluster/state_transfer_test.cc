@@ -220,7 +220,7 @@ TEST_P(StateTransferTest, ACutInputChangesNothingEvenIfItCannotSeek) {
   EXPECT_EQ(import(out.view().size()), "40 written, 0 kept");
 }
 
-// A source that fails after it has shown all its states.
+// A source that fails, or changes, after it has shown all its states.
 class FailingCatalog : public StateCatalog {
  public:
   explicit FailingCatalog(StateCatalog& given) : states(given) {}
@@ -232,10 +232,11 @@ class FailingCatalog : public StateCatalog {
   }
   Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override {
     const Status read = states.ForEach(kind, timeout, visit);
-    return read.ok() ? absl::UnavailableError("the connection is lost") : read;
+    return read.ok() ? at_end() : read;
   }
 
   StateCatalog& states;
+  std::function<Status()> at_end = [] { return absl::UnavailableError("the connection is lost"); };
 };
 
 TEST_P(StateTransferTest, ACopyWhoseSourceFailsChangesNothing) {
@@ -247,6 +248,20 @@ TEST_P(StateTransferTest, ACopyWhoseSourceFailsChangesNothing) {
   EXPECT_THAT(Counts(CopyStates(from, catalog_, {.replace = true})), HasSubstr("connection"));
 
   EXPECT_EQ(Text(catalog_), "cart/a=old v3 web:9");
+}
+
+TEST_P(StateTransferTest, ASourceThatChangesDuringItsExportIsRefused) {
+  Stores source;
+  FailingCatalog from(source["ControlPlane"]);
+  StateClaim claim = Put(from, id_, "0");
+  from.at_end = [&, saves = 0]() mutable {
+    claim = Save(from, claim, {std::to_string(++saves)}).value();
+    return absl::OkStatus();
+  };
+
+  EXPECT_THAT(Counts(CopyStates(from, catalog_)), HasSubstr("half of a transaction"));
+  EXPECT_EQ(Text(catalog_), "");
+  EXPECT_EQ(Counts(CopyStates(from, catalog_, {.allow_inconsistent = true})), "1 written, 0 kept");
 }
 
 TEST_P(StateTransferTest, AnUnusedStoreOrAMistypedKindIsNoSource) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include <absl/base/thread_annotations.h>
+#include <absl/hash/hash.h>
 #include <absl/synchronization/mutex.h>
 #include <absl/synchronization/notification.h>
 
@@ -52,6 +53,30 @@ Status ForEachGrain(StateCatalog& catalog, const StateTransferOptions& options,
   });
 }
 
+// As StateCatalog::ForEach(), but a second pass must find the same states. They then all existed at one moment.
+Status ForEachOfOneMoment(StateCatalog& catalog, const StateTransferOptions& options,
+                          const StateCatalog::Visitor& visit) {
+  const auto add = [](const StoredState& state, size_t& digest) {
+    if (state.id.kind == internal::kStoreKind) return;
+    digest = absl::HashOf(digest, state.id.kind, state.id.key, state.snapshot.data);
+  };
+  size_t first = 0;
+  size_t second = 0;
+  Status read = catalog.ForEach(options.kind, options.timeout, [&](const StoredState& state) {
+    add(state, first);
+    return visit(state);
+  });
+  if (!read.ok() || options.allow_inconsistent) return read;
+  read = catalog.ForEach(options.kind, options.timeout, [&](const StoredState& state) {
+    add(state, second);
+    return absl::OkStatus();
+  });
+  if (!read.ok() || first == second) return read;
+  return absl::AbortedError(
+      "export states: they have changed meanwhile, so the export could have half of a transaction: "
+      "stop the nodes, use `quern backup`, or set `allow_inconsistent`");
+}
+
 // As StateCatalog::ForEach(), with JSON, events and offsets. A catalog in front of another one decides alone what
 // it shows.
 Status ForEachRecord(StateCatalog& catalog, const StateTransferOptions& options,
@@ -59,7 +84,7 @@ Status ForEachRecord(StateCatalog& catalog, const StateTransferOptions& options,
   internal::HistoryArchive* const archive = internal::HistoryArchive::Of(catalog.store());
   const auto* const inner = dynamic_cast<StateCatalog*>(&catalog.store());
   if (archive == nullptr || (inner != nullptr && inner != &catalog))
-    return catalog.ForEach(options.kind, options.timeout, visit);
+    return ForEachOfOneMoment(catalog, options, visit);
   return archive->ExportAll(options.kind, options.timeout, visit);
 }
 

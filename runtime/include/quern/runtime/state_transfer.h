@@ -38,6 +38,8 @@ struct StateTransferOptions {
   bool replace = false;                         // imports also replace states that exist
   Duration timeout = std::chrono::seconds(60);  // of each read or write
   bool allow_empty = false;  // a source without states, or without any of `kind`, is no error
+  // An export may mix moments, and so have half of a transaction, if its source changes meanwhile.
+  bool allow_inconsistent = false;
 };
 
 struct StateSummary {
@@ -75,6 +77,7 @@ StatusOr<size_t> AddLayouts(System& system, const std::vector<GrainId>& grains, 
 //   NOT_FOUND            The store or the kind has no state and looks unused, as with a mistyped name.
 //   DATA_LOSS            The store has a loss that is not accepted.
 //   FAILED_PRECONDITION  An import into the store has not finished.
+//   ABORTED              The store has no snapshots, and a state has changed during the export.
 //   UNAVAILABLE          `out` has failed.
 StatusOr<size_t> ExportStates(StateCatalog& from, std::ostream& out,
                               const StateTransferOptions& options = {});
