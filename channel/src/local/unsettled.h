@@ -2,7 +2,7 @@
 //
 // Each belongs to its handle and its taker, which is the handler or the plain thread that has received
 // it. Only that taker acknowledges it implicitly, because another one cannot know that the work is done.
-// A handler that fails refuses its values. Those of a taker that has ended well pass to any caller.
+// A handler that fails refuses its values. The values of a taker that has ended well pass to any caller.
 //
 // Functions that take an Aftermath, and the last two, need the lock of the channel.
 
