@@ -255,7 +255,7 @@ TEST_P(StateTransferTest, ASourceThatChangesDuringItsExportIsRefused) {
   FailingCatalog from(source["ControlPlane"]);
   StateClaim claim = Put(from, id_, "0");
   from.at_end = [&, saves = 0]() mutable {
-    claim = Save(from, claim, {std::to_string(++saves)}).value();
+    claim = Save(from, claim, {std::to_string(++saves), 0, {}}).value();
     return absl::OkStatus();
   };
 

@@ -195,7 +195,7 @@ struct FieldTable {
 struct MakeFieldTable {
   template <typename... F>
   constexpr FieldTable<sizeof...(F)> operator()(F&... fields) const {
-    return {{{&fields, &SchemaOf<F>::kSchema, SchemaOf<F>::kKind}...}};
+    return {{{static_cast<const void*>(&fields), &SchemaOf<F>::kSchema, SchemaOf<F>::kKind}...}};
   }
 };
 
