@@ -125,7 +125,7 @@ quern_cc_library(
     ${state_srcs}
     src/state/erased_states.cc
   DEPS absl::status absl::statusor
-  PRIVATE_DEPS absl::strings absl::synchronization absl::time PkgConfig::XXHASH)
+  PRIVATE_DEPS absl::hash absl::strings absl::synchronization absl::time PkgConfig::XXHASH)
 
 # runtime: actors and grains in one process. Fiber is its own affair: no public header shows it.
 quern_cc_library(
