@@ -37,6 +37,7 @@ quern_cc_library(
     include/quern/runtime/internal/guarded_call.h
     include/quern/runtime/internal/guarded_logger.h
     include/quern/runtime/internal/hex.h
+    include/quern/runtime/internal/loss_id.h
     include/quern/runtime/internal/restore_target.h
     include/quern/runtime/internal/json_shape.h
     include/quern/runtime/internal/json_text.h
@@ -180,6 +181,7 @@ quern_cc_library(
     include/quern/runtime/internal/envelope.h
     include/quern/runtime/internal/handler_access.h
     include/quern/runtime/internal/handler_table.h
+    include/quern/runtime/internal/hook_mistake.h
     include/quern/runtime/internal/helper_actor.h
     include/quern/runtime/internal/name_request.h
     include/quern/runtime/internal/points_elsewhere.h
