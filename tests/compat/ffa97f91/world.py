@@ -14,6 +14,8 @@ from typing import Any
 DATA = pathlib.Path(__file__).resolve().parent / "data"
 PATIENCE = 120
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("QUERN_", "ETCD"))}
+# Tests run on the nats-server of the distribution, so they take the upgrade step for it.
+ENVIRONMENT["QUERN_ALLOW_OLD_NATS_SERVER"] = "yes"
 SHOP = os.path.abspath(os.environ["QUERN_COMPAT_SHOP"])
 TOOL = os.path.abspath(os.environ.get("QUERN_COMPAT_TOOL", "quern"))
 
