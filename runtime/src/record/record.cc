@@ -181,6 +181,12 @@ Status Record::Admit(const Collected& collected) {
   has_new_work_ = true;
   may_lack_wake_up_ = false;
   if (std::exchange(has_wake_up_, true)) return admitted;
+  // A needless wake-up is harmless, so a handler with a key may run again after it.
+  ScheduledTurn* const turn = CurrentScheduledTurn();
+  CallKeys* const keys = turn == nullptr ? nullptr : std::exchange(turn->keys, nullptr);
+  const absl::Cleanup with_keys = [turn, keys] {
+    if (turn != nullptr) turn->keys = keys;
+  };
   return collected.part->ArrangeWakeUp(image_.keeps_rows()).status();
 }
 
