@@ -94,7 +94,7 @@ std::string MapPart::Describe(std::string_view key) const {
 }
 
 Status MapPart::Load() {
-  record().host()->NoteMaps();
+  if (record().host() != nullptr) record().host()->NoteMaps();  // none in the check of a release
   const StatusOr<std::vector<StoredRow>> rows = ReadAllRows();
   if (!rows.ok()) return rows.status();
   for (const StoredRow& row : *rows) {
