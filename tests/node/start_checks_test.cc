@@ -263,7 +263,9 @@ class OlderGlobalStoreTest : public GlobalStoreTest {
     Copy("bank", other_, "bank", {Table::kControl, Table::kState});
     ASSERT_EQ(AddSoon(*ClusterNode::Start(In("us", own_)).value(), 1, "later").value(), 1);
     eu_.reset();
-    us_ = ClusterNode::Start(In("us", other_)).value();
+    ClusterNodeOptions us = In("us", other_);
+    us.serve_after_any_loss = true;  // the copy also lacks a save
+    us_ = ClusterNode::Start(us).value();
     ASSERT_TRUE(log_.Await("waits for datacenters that may use another one")) << log_.Text();
     ASSERT_EQ(us_->Grain<TallyApi>("t").Ask(0, 60s).status().code(),
               absl::StatusCode::kUnavailable);

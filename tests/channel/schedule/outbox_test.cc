@@ -79,7 +79,8 @@ TEST_F(OutboxTest, AReceiverWithABacklogOfMoreSendersThanMarksGetsEachMessageOnc
   system_->RunFor(15s);
   Status error;
   script_ = [&](DeskState& state) {
-    error.Update(state.stats().last_error);
+    // Other senders have last been asked for a new ticket.
+    if (absl::IsDeadlineExceeded(state.stats().last_error)) error = state.stats().last_error;
     return absl::OkStatus();
   };
   for (int i = 0; i < 1000; ++i)

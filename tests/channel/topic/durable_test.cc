@@ -437,7 +437,7 @@ TEST_F(DurableTopicTest, ANamedSubscriberLeavesAMessageOfANewerProgramToItsSucce
 }
 
 TEST_F(DurableTopicTest, ASubscriberThatTheRetentionOvertakesIsTold) {
-  Topics& topics = NewProcess({.name = "short", .records_max = 2});
+  Topics& topics = NewProcess({.name = "short", .records_max = 2, .protect_names_for = 5min});
   topics.Subscribe<Text>("t", {.name = "late"})->Close();
   Run(61min);
   Publish(topics, {"a", "b", "c", "d", "e"});
@@ -449,7 +449,7 @@ TEST_F(DurableTopicTest, ASubscriberThatTheRetentionOvertakesIsTold) {
 }
 
 TEST_F(DurableTopicTest, TheStatsNameWhatHoldsTheLogAndWhatItHasOvertaken) {
-  Topics& topics = NewProcess({.name = "short", .records_max = 2});
+  Topics& topics = NewProcess({.name = "short", .records_max = 2, .protect_names_for = 5min});
   const auto stats_after = [&](Duration time) {
     Run(time);
     topics.Stats();

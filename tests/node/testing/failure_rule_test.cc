@@ -366,11 +366,10 @@ TEST_F(FullLogTest, ANameHoldsTheLogWhileItIsOpenAndOverARestart) {
   EXPECT_THAT(Flood(), StatusIs(Code::kResourceExhausted));
 
   audit.Close();
-  cluster_.RunFor(3min);
+  cluster_.RunFor(70min);
   EXPECT_THAT(Flood(), StatusIs(Code::kResourceExhausted));
-  cluster_.RunFor(3min);
 
-  EXPECT_THAT(Flood(), IsOk());
+  EXPECT_EQ(Audit().Receive(1s).value().value.number, 7);
 }
 
 using UnreadableMessageTest = FullLogTest;
