@@ -8,6 +8,7 @@
 
 #include <memory>
 
+#include "cell/message_loop.h"
 #include "grain/activation.h"
 #include "grain/counted_call.h"
 #include "grain/filtered_call.h"
@@ -16,6 +17,14 @@
 #include "messaging/handler_ending.h"
 
 namespace quern::internal {
+
+// Runs the steps of AtHandlerEnd() that no reply has run. Call it after each handler of a grain.
+inline void EndHandler(Turn& turn, bool failed) {
+  if (turn.ending == nullptr) [[likely]]
+    return;
+  RunHandlerEnding(turn, {.failed = failed}).IgnoreError();
+  EndMessage(turn);  // a step that asks leaves a call chain
+}
 
 inline bool IsTick(const Envelope& envelope) {
   const EnvelopeExtra* extra = FindExtra(envelope);

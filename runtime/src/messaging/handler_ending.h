@@ -15,12 +15,6 @@ Status RunHandlerEnding(ScheduledTurn& turn, HandlerEnd end);
 // Does that when the handler has put its reply into `ask`, and replaces the reply after an error.
 void RunHandlerEnding(ScheduledTurn& turn, Envelope* ask, bool is_last);
 
-// Runs the steps that no reply has run. Call it after each handler of a grain.
-inline void EndHandler(ScheduledTurn& turn, bool failed) {
-  if (turn.ending != nullptr) [[unlikely]]
-    RunHandlerEnding(turn, {.failed = failed}).IgnoreError();
-}
-
 }  // namespace quern::internal
 
 #endif  // QUERN_RUNTIME_SRC_MESSAGING_HANDLER_ENDING_H_
