@@ -143,7 +143,8 @@ void ExpectConsistentBackups(StateCatalog& catalog) {
   UnderLoad(system, [&] {
     std::stringstream backup;
     MemoryStateCatalog copy;
-    ASSERT_THAT(ExportStates(catalog, backup), IsOk());
+    // The first export may come before the first save.
+    ASSERT_THAT(ExportStates(catalog, backup, {.allow_empty = true}), IsOk());
     ASSERT_THAT(ImportStates(backup, copy), IsOk());
     System restored({.name = "bank", .workers = 1, .state_store = &copy.store()});
     ASSERT_THAT(restored.Host<Account>({.transactional = true}), IsOk());
