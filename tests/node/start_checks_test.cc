@@ -317,6 +317,13 @@ TEST_F(StartChecksTest, ARenamedDatacenterIsRefusedWithoutADataFolder) {
   EXPECT_EQ(Try(options), "OK");
 }
 
+TEST_F(StartChecksTest, TheNameOfADatacenterInAnotherLetterCaseIsRefused) {
+  const auto running = ClusterNode::Start(Options("a", own_, "eu")).value();
+
+  EXPECT_THAT(Try(Options("b", other_, "EU")), HasSubstr("Set QUERN_DATACENTER=eu"));
+  EXPECT_EQ(Try(Options("b", other_, "us")), "OK");
+}
+
 TEST_F(StartChecksTest, AnAddedDatacenterIsRefusedUntilItHasTheStates) {
   ASSERT_EQ(Add(Options("a", own_), 5), 5);
 

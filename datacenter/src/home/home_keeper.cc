@@ -71,11 +71,6 @@ void HomeKeeper::CheckSuccessors() {
                         "a successor is unknown; check its spelling, unless it has yet to start",
                         {{"successor", name}});
   }
-  if (count(context_.datacenter) > 1) {
-    context_.logger.Log(LogLevel::kWarn,
-                        "another datacenter has this name in other letter case; check the spelling",
-                        {{"datacenter", context_.datacenter}});
-  }
 }
 
 // Returns why the homes are better served by a successor, or "". A datacenter that still serves some grains

@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include <absl/strings/match.h>
+
 #include "base/global_plane_error.h"
 #include "home/era.h"
 #include "home/home_memory.h"
@@ -42,6 +44,7 @@ class GlobalStoreCheck {
     const bool is_accepted = (!is_known && accepted == OfferedId()) ||
                              (era_.closed() && accepted == RecoveryId(store_.id(), era_.number()));
     if (!is_known && !is_accepted) return BlameGlobalPlane(OtherStore());
+    if (Status spelt = CheckLetterCase(); !spelt.ok()) return spelt;
     Status status = cluster::internal::CheckRunningMembers(node_, Peers(), options_.global);
     if (status.ok()) status = SettleSortOfStore();
     if (status.ok() && is_accepted) status = Accept();
@@ -115,6 +118,18 @@ class GlobalStoreCheck {
         "setting. If this store replaces that one, and no datacenter runs on the former, set "
         "QUERN_ACCEPT_GLOBAL_STORE=" +
         OfferedId() + " (docs/operate/changing-datacenters.md)");
+  }
+
+  // Such a node would found a datacenter whose grains are empty.
+  Status CheckLetterCase() const {
+    if (std::ranges::count(records_, node_.datacenter, &v1::Datacenter::id) > 0) return {};
+    for (const v1::Datacenter& record : records_) {
+      if (!absl::EqualsIgnoreCase(record.id(), node_.datacenter)) continue;
+      return absl::FailedPreconditionError(
+          "this name differs from that of the datacenter " + record.id() +
+          " only in letter case. Set QUERN_DATACENTER=" + record.id() + ", or choose another name");
+    }
+    return absl::OkStatus();
   }
 
   // A copy names the gateways of its time, which a new datacenter has in no note.
