@@ -24,9 +24,9 @@ PAYMENTS_MAX = 8000  # per customer, so that the replies of its account fit into
 PAUSE = 0.05  # after each payment, because the old node is built without optimisation
 
 
-def old_bank() -> str:
-    if not (program := os.environ.get("QUERN_OLD_BANK")):
-        raise Failure("the old bank is built", ["./dev faults builds it, and sets QUERN_OLD_BANK"])
+def old_bank(variable: str = "QUERN_OLD_BANK") -> str:
+    if not (program := os.environ.get(variable)):
+        raise Failure("the old bank is built", [f"./dev faults builds it, and sets {variable}"])
     return program
 
 
@@ -38,8 +38,8 @@ def new_bank(stage: Stage) -> str:
 
 
 def launch(stage: Stage, name: str, program: str, *variables: str) -> Process:
-    return stage.start(name, ["env", "-u", "QUERN_OLD_BANK", *variables, program, f"--node={name}", "--workers=1", "--http-listen=127.0.0.1:0",
-                              "--http-timeout=1min", "--no-admin-local-socket"])
+    return stage.start(name, ["env", "-u", "QUERN_OLD_BANK", "-u", "QUERN_RELEASED_BANK", *variables, program, f"--node={name}", "--workers=1",
+                              "--http-listen=127.0.0.1:0", "--http-timeout=1min", "--no-admin-local-socket"])
 
 
 def port_of(node: Process) -> Port:
@@ -57,7 +57,8 @@ class BankCluster:
     def __init__(self, stage: Stage, control_plane: str, database: str) -> None:
         self._stage = stage
         self._database = database  # empty: the states are in the control plane, which keeps no events
-        self.variables = (f"QUERN_CONTROL_PLANE={control_plane}", f"QUERN_STATE_STORE={database}" if database else "QUERN_APP_EVENTS=no")
+        self.variables = (f"QUERN_CONTROL_PLANE={control_plane}", "QUERN_ALLOW_OLD_NATS_SERVER=yes",
+                          f"QUERN_STATE_STORE={database}" if database else "QUERN_APP_EVENTS=no")
         self._nodes: dict[str, Process] = {}
         self._pool = concurrent.futures.ThreadPoolExecutor(CUSTOMERS)
         self._ends = threading.Event()

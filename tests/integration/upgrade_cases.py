@@ -1,4 +1,4 @@
-"""A service of commit 0d90d340 is upgraded, rolled back, upgraded again, and given the new forms of its store."""
+"""A service of an earlier commit is upgraded, rolled back, upgraded again, and given the new forms of its store."""
 
 from __future__ import annotations
 
@@ -59,6 +59,39 @@ def rolling_upgrade_from_0d90d340_on_postgres(stage: Stage) -> None:
 def rolling_upgrade_from_0d90d340_on_nats(stage: Stage) -> None:
     """The same with the states in NATS, and so without events."""
     upgrade(stage, "")
+
+
+def upgrade_released(stage: Stage, database: str) -> None:
+    old, new = old_bank("QUERN_RELEASED_BANK"), new_bank(stage)
+    broker = stage.broker()
+    broker.start()
+    cluster = BankCluster(stage, broker.url(), database)
+    for name in NAMES:
+        cluster.replace(name, old)
+    cluster.begin_load()
+    try:
+        cluster.work(200)
+        for program in (new, old, new):
+            for name in NAMES:
+                stage.say(f"{name} is replaced by the {'old' if program == old else 'new'} version")
+                cluster.replace(name, program)
+                cluster.work(60)
+        cluster.judge()
+    finally:
+        cluster.end_load()
+
+
+@case(quick=False)
+def rolling_upgrade_from_f4bfc071_on_postgres(stage: Stage) -> None:
+    """Three nodes with keys, outboxes and events are upgraded, rolled back and upgraded again. No call fails."""
+    with postgres_pair(stage) as (_, url):
+        upgrade_released(stage, url)
+
+
+@case(quick=False)
+def rolling_upgrade_from_f4bfc071_on_nats(stage: Stage) -> None:
+    """The same with the states in NATS, and so without events."""
+    upgrade_released(stage, "")
 
 
 def upgrade_alone(stage: Stage, database: str, variable: str) -> None:

@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(quern_old_node CXX)
 
-set(OLD_COMMIT c981ca5 CACHE STRING "c981ca5, which is the first version, ffa97f91 or 0d90d340")
+set(OLD_COMMIT c981ca5 CACHE STRING "c981ca5, which is the first version, ffa97f91, 0d90d340 or f4bfc071")
 set(QUERN_BUILD_TESTS OFF CACHE BOOL "")
 set(QUERN_BUILD_BENCH OFF CACHE BOOL "")
 set(CMAKE_CXX_STANDARD 20)
@@ -25,7 +25,7 @@ else()
 endif()
 add_subdirectory(${OLD_QUERN} quern EXCLUDE_FROM_ALL)
 
-if(OLD_COMMIT STREQUAL 0d90d340)
+if(OLD_COMMIT MATCHES "0d90d340|f4bfc071")
   add_executable(quern_old_bank ../../compat/0d90d340/bank/main.cc)
   target_link_libraries(quern_old_bank PRIVATE quern::node quern::sqlite_state_store)
   return()
