@@ -36,5 +36,6 @@ set(state_srcs
     src/state/row_archive.cc
     src/state/spool.cc
     src/state/state_transfer.cc
+    src/state/state_writer.cc
     src/state/store_audit.cc
     src/state/transfer_checks.cc)
