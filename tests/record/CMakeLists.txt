@@ -14,7 +14,7 @@ target_compile_definitions(quern_record_test PRIVATE QUERN_POSTGRES_TEMPLATE="${
 
 quern_cc_test(
   NAME quern_erasure_test
-  SRCS erasure_test.cc ../examples/erase_test.cc
+  SRCS erasure_test.cc expired_replies_test.cc ../examples/erase_test.cc
   DEPS quern::postgres_state_store quern::local_postgres quern::sqlite_state_store quern::channel_actors quern::runtime_testing
        PkgConfig::QUERN_PQ PkgConfig::SQLITE3 absl::strings absl::synchronization
   LABELS integration)
