@@ -212,7 +212,26 @@ TEST_F(EmbeddedRestartTest, AnImportThatKeepsAnOldStateEndsNoLoss) {
   EXPECT_THAT(Visit(0), HasSubstr("DATA_LOSS"));
   EXPECT_TRUE(absl::IsDataLoss(CopyStates(*OpenFile(), *OpenFile("/other.db")).status()));
   ASSERT_EQ(CopyStates(*OpenFile("/new.db"), *OpenFile(), {.replace = true}).status(), Status());
-  EXPECT_EQ(Visit(0), "1000");
+  EXPECT_EQ(Visit(0, {.accept_loss = {IdIn(Visit(0))}}), "1000");
+}
+
+TEST_F(EmbeddedRestartTest, AnImportOfOtherStatesNeitherHidesNorEndsALoss) {
+  ASSERT_EQ(Restart("/other").Grain<SumApi>("seed").Ask(Add{1}).value(), 1);
+  node_.reset();
+  const auto import = [this] {
+    return CopyStates(*OpenFile("/other/state.db"), *OpenFile(), {.replace = true}).status();
+  };
+  PutAnOldFileBack();
+
+  for (int repetition = 0; repetition < 2; ++repetition) {  // before a node has noticed, and after
+    ASSERT_EQ(import(), Status());
+    EXPECT_THAT(Visit(0), HasSubstr("DATA_LOSS"));
+  }
+  for (const char* file : {"/state.db", "/state.db-wal"}) std::filesystem::remove(folder_ + file);
+  const std::string refusal = Visit(0);
+  ASSERT_THAT(refusal, HasSubstr("DATA_LOSS"));
+  ASSERT_EQ(import(), Status());
+  EXPECT_EQ(Visit(0), refusal);
 }
 
 TEST_F(EmbeddedRestartTest, AnImportThatFailsLeavesNoGrainEmptyAndKeepsNodesOut) {

@@ -96,13 +96,14 @@ class NodeRecoveryTest : public ::testing::Test {
     return found.get_future().get();
   }
 
-  // Makes the node read the census. There is no loss to accept.
-  static void Audit(ClusterNode& node) {
+  static std::string AcceptLoss(ClusterNode& node) {
     std::promise<StatusOr<std::string>> loss;
     node.system().Service<cluster::internal::StoreGuards>().All().at(0)->AcceptLoss(
         30s, [&](const StatusOr<std::string>& accepted) { loss.set_value(accepted); });
-    EXPECT_EQ(loss.get_future().get(), StatusOr<std::string>(""));
+    return loss.get_future().get().value();
   }
+  // Makes the node read the census. There is no loss to accept.
+  static void Audit(ClusterNode& node) { EXPECT_EQ(AcceptLoss(node), ""); }
 
   int replacements_ = 0;
   const TempFolder folder_;
@@ -111,7 +112,7 @@ class NodeRecoveryTest : public ::testing::Test {
       cluster::NatsServer::Start({.data_folder = folder_.path() + "/first"}).value();
 };
 
-TEST_F(NodeRecoveryTest, AClusterRefusesLostGrainsUntilABackupIsImported) {
+TEST_F(NodeRecoveryTest, AnImportFillsALostStoreThatServesOnceTheLossIsAccepted) {
   const auto node = ClusterNode::Start(Options()).value();
   ASSERT_EQ(Add(*node), "1 in incarnation 1");
   std::stringstream backup;
@@ -123,6 +124,8 @@ TEST_F(NodeRecoveryTest, AClusterRefusesLostGrainsUntilABackupIsImported) {
   EXPECT_THAT(Add(*node), ::testing::StartsWith("DATA_LOSS"));
   EXPECT_EQ(node->system().Metrics().Value("quern_store_lost_state", "control_plane"), 1);
   WithCatalog([&](StateCatalog& catalog) { ASSERT_TRUE(ImportStates(backup, catalog).ok()); });
+  EXPECT_THAT(Add(*node), ::testing::StartsWith("DATA_LOSS"));
+  EXPECT_NE(AcceptLoss(*node), "");
   EXPECT_EQ(Add(*node, "new"), "1 in incarnation 2");
   EXPECT_EQ(Add(*node), "2 in incarnation 2");
 }

@@ -241,7 +241,7 @@ TEST_F(StoreLossTest, AnOldGlobalDatabaseIsALoss) {
   EXPECT_THAT(Count(*node, "a"), IsOkAndHolds(1));
 }
 
-TEST_F(StoreLossTest, AnOldStateFileIsALossThatAnImportEnds) {
+TEST_F(StoreLossTest, AnOldStateFileIsALossThatOutlastsAnImport) {
   UseFolder();
   const std::string file = options_.data + "/state.db";
   const auto open = [](const std::string& path) {
@@ -256,6 +256,8 @@ TEST_F(StoreLossTest, AnOldStateFileIsALossThatAnImportEnds) {
 
   EXPECT_THAT(Visit("b"), IsLost());
   ASSERT_THAT(CopyStates(*open(file + ".new"), *open(file)), IsOk());
+  EXPECT_THAT(Visit("b"), IsLost());
+  EXPECT_EQ(AcceptLosses(*Start()), "state_store");
   EXPECT_THAT(Visit("b"), IsOkAndHolds(2));
   EXPECT_THAT(Visit("c"), IsOkAndHolds(1));
 }

@@ -182,4 +182,10 @@ Status GlobalStateCatalog::OnRestored(Duration timeout) {
   return target == nullptr ? absl::OkStatus() : target->OnRestored(timeout);
 }
 
+StatusOr<std::string> GlobalStateCatalog::ReadLossInCensus(Duration timeout) {
+  auto* const target = dynamic_cast<quern::internal::RestoreTarget*>(&records_);
+  if (target == nullptr) return std::string();
+  return target->ReadLossInCensus(timeout);
+}
+
 }  // namespace quern::datacenter

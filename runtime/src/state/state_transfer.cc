@@ -103,14 +103,19 @@ Status ReadWanted(std::istream& in, const StateTransferOptions& options,
                              ": correct that name, or set `allow_empty`");
 }
 
-// Ends a loss of the target, and lets it take the place of the store that nodes expect.
+// Lets the target take the place of the store that nodes expect. That would also end a loss, but an export does not
+// show whether it has what was lost. So a loss stays until an operator accepts it.
 Status NoteAsRestored(StateCatalog& to, Duration timeout) {
   if (dynamic_cast<MemoryStateCatalog*>(&to) != nullptr) return absl::OkStatus();
-  if (auto* const target = dynamic_cast<internal::RestoreTarget*>(&to))
-    return target->OnRestored(timeout);
+  auto* const target = dynamic_cast<internal::RestoreTarget*>(&to);
+  const StatusOr<std::string> loss = internal::ReadLoss(to, timeout);
+  Status noted = loss.status();
+  if (loss.ok() && loss->empty()) {
+    noted = target != nullptr ? target->OnRestored(timeout)
+                              : internal::MarkAsRestored(to.store(), timeout);
+  }
   // A store of a program's own may refuse the note, and then has no audit either.
-  const Status noted = internal::MarkAsRestored(to.store(), timeout);
-  return internal::KeepsNotes(to) ? noted : absl::OkStatus();
+  return target != nullptr || internal::KeepsNotes(to) ? noted : absl::OkStatus();
 }
 
 // Reads `in` twice: nothing is written until all of it has passed the checks.
@@ -129,9 +134,9 @@ StatusOr<ImportedStates> Import(std::istream& in, StateCatalog& to,
   if (status.ok()) status = writer.Import(input);
   StatusOr<ImportedStates> imported = writer.Finish(status);
   status = imported.status();
-  // A state that the target has kept in place of that of the input may be an outdated one.
+  // Other states of the target may be outdated ones, whose loss no node has noticed yet.
   if (status.ok() && options.kind.empty() && imported->written + imported->kept > 0 &&
-      !writer.has_kept_other_state()) {
+      writer.has_restored()) {
     status = NoteAsRestored(to, options.timeout);
   }
   status.Update(note.End(imported.ok(), writer.has_changed()));

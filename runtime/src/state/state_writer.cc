@@ -26,6 +26,9 @@ constexpr std::string_view kSchedulePageKind = "quern.schedules.page";
 // Its key is "SHARD.NUMBER".
 std::string ShardOfPage(const GrainId& page) { return page.key.substr(0, page.key.rfind('.')); }
 
+// Nodes also write records into a store in which no grain has saved.
+bool IsOfProgram(const GrainId& id) { return !id.kind.starts_with("quern."); }
+
 }  // namespace
 
 Status ForEachGrain(StateCatalog& catalog, const StateTransferOptions& options,
@@ -48,8 +51,12 @@ Status StateWriter::Add(const StoredState& state) {
 }
 
 Status StateWriter::Import(const ErasedStates::Source& source) {
-  const auto erased = ErasedStates::In(
-      [this](const StateCatalog::Visitor& visit) { return ForEachGrain(to_, options_, visit); });
+  const auto erased = ErasedStates::In([this](const StateCatalog::Visitor& visit) {
+    return ForEachGrain(to_, options_, [&](const StoredState& state) {
+      if (IsOfProgram(state.id)) ++states_before_;
+      return visit(state);
+    });
+  });
   if (!erased.ok()) return erased.status();
   return erased->Filter(source, /*adds_missing=*/options_.replace,
                         JoinRows([this](const StoredState& state) { return Add(state); }));
@@ -226,6 +233,7 @@ bool StateWriter::Keeps(const StoredState& next, bool exists, const StateSnapsho
 
 void StateWriter::OnFound(const Next& next, const StatusOr<StoredState>& found) {
   if (!found.ok()) return End(*next, found.status(), false);
+  next->meets_state = found->exists && IsOfProgram(next->id) && !ContinuesImport(next->snapshot);
   if (next->merges || Keeps(*next, found->exists, found->snapshot)) {
     return KeepOrMerge(*next, found->snapshot);
   }
@@ -237,6 +245,7 @@ void StateWriter::OnClaimed(const Next& next, const StatusOr<ClaimedState>& clai
   if (!claimed.ok()) return EndOrRepeat(next, claimed.status(), false);
   if (Keeps(*next, claimed->exists, claimed->snapshot))
     return KeepOrMerge(*next, claimed->snapshot);
+  if (next->meets_state && claimed->snapshot.data != next->snapshot.data) has_replaced_ = true;
   if (Status ready = Prepare(*next, *claimed); !ready.ok()) return End(*next, ready, false);
   const auto done = [this, next,
                      before = claimed->claim.revision](const StatusOr<StateClaim>& saved) {
@@ -266,6 +275,7 @@ Status StateWriter::Prepare(Write& next, const ClaimedState& claimed) {
 
 void StateWriter::End(const Write& write, const Status& status, bool written) {
   const bool waits = MayLackWakeUp(write, written);
+  if (write.meets_state) ++states_met_;
   absl::MutexLock lock(&mutex_);
   if (waits) waiting_.push_back(write.id);
   status_.Update(status);

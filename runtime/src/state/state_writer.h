@@ -46,13 +46,18 @@ class StateWriter {
   // Waits for all writes. `source` is the result of the reader that has called Add().
   StatusOr<ImportedStates> Finish(const Status& source);
 
-  // Both are valid after Finish().
+  // Returns true if a write may have been applied. Call it after Finish().
   bool has_changed() const { return has_changed_; }
-  bool has_kept_other_state() const { return has_kept_other_state_; }
+  // Returns true if the input of Import() stands for the whole target, and was not only added to it: the target has
+  // kept no other value, and has had a value replaced or has no other grain. Call it after Finish().
+  bool has_restored() const {
+    return !has_kept_other_state_ && (has_replaced_ || states_met_ >= states_before_);
+  }
 
  private:
   struct Write : StoredState {
-    bool merges = false;  // it is a page of a shard that has pages in the target
+    bool merges = false;       // it is a page of a shard that has pages in the target
+    bool meets_state = false;  // one of `states_before_`
     int tries = 0;
   };
   using Next = std::shared_ptr<Write>;
@@ -82,6 +87,9 @@ class StateWriter {
   const std::set<GrainId> following_;
   std::atomic<bool> has_changed_ = false;
   std::atomic<bool> has_kept_other_state_ = false;
+  std::atomic<bool> has_replaced_ = false;
+  std::atomic<size_t> states_met_ = 0;
+  size_t states_before_ = 0;        // of the program, in the target
   std::vector<HistoryPart> parts_;  // these four are only for the thread that calls Add()
   size_t part_bytes_ = 0;
   std::set<std::string> kinds_;

@@ -14,8 +14,16 @@
 
 namespace quern::internal {
 
+StatusOr<std::string> ReadLoss(StateCatalog& catalog, Duration timeout) {
+  if (auto* const target = dynamic_cast<RestoreTarget*>(&catalog)) {
+    StatusOr<std::string> loss = target->ReadLossInCensus(timeout);
+    if (!loss.ok() || !loss->empty() || target->is_control_plane()) return loss;
+  }
+  return ReadNotedLoss(catalog, timeout);
+}
+
 Status CheckSourceIsWhole(StateCatalog& from, Duration timeout) {
-  if (!KeepsNotes(from)) return absl::OkStatus();
+  if (!KeepsNotes(from) && dynamic_cast<RestoreTarget*>(&from) == nullptr) return absl::OkStatus();
   const StatusOr<std::optional<std::string>> read = ReadImportNote(from, timeout);
   if (!read.ok()) return read.status();
   if (const std::optional<std::string>& note = *read; note.has_value()) {
@@ -23,10 +31,7 @@ Status CheckSourceIsWhole(StateCatalog& from, Duration timeout) {
         "export states: the store is incomplete, because a restore of " + *note +
         " has not finished: repeat that, or use quern backup --allow-inconsistent");
   }
-  auto* const target = dynamic_cast<RestoreTarget*>(&from);
-  const StatusOr<std::string> loss = target != nullptr && target->is_control_plane()
-                                         ? target->ReadLossInCensus(timeout)
-                                         : ReadNotedLoss(from, timeout);
+  const StatusOr<std::string> loss = ReadLoss(from, timeout);
   if (!loss.ok() || loss->empty()) return loss.status();
   return absl::DataLossError("export states: the store has lost state (" + *loss +
                              "): accept that loss, or use quern backup --allow-inconsistent");

@@ -16,6 +16,9 @@ namespace quern::internal {
 // Passes all records of an input to its argument. It can be called repeatedly.
 using ImportInput = std::function<Status(const StateCatalog::Visitor&)>;
 
+// Returns how a loss has shown that nodes have noted in the store and that is not accepted, or "".
+StatusOr<std::string> ReadLoss(StateCatalog& catalog, Duration timeout);
+
 // A copy has no notes, so nodes would take it for complete.
 //   DATA_LOSS            The store has a loss that is not accepted.
 //   FAILED_PRECONDITION  An import into it has not finished.

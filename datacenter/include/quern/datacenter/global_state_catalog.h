@@ -18,6 +18,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -44,6 +45,7 @@ class GlobalStateCatalog : public StateCatalog, public quern::internal::RestoreT
             std::function<void(StatusOr<StoredState>)> done) override;
   Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override;
   Status OnRestored(Duration timeout) override;
+  StatusOr<std::string> ReadLossInCensus(Duration timeout) override;
 
  private:
   class Store;
