@@ -256,6 +256,10 @@ TEST_F(EmbeddedRestartTest, AnImportThatFailsLeavesNoGrainEmptyAndKeepsNodesOut)
   EXPECT_EQ(import(ShrinkingInput(whole.str(), cut)), absl::StatusCode::kDataLoss);
   EXPECT_THAT(ask(0), HasSubstr("unfinished import"));
   EXPECT_THAT(Visit(0), HasSubstr("is incomplete"));
+  ASSERT_EQ(Restart("/other").Grain<SumApi>("seed").Ask(Add{1}).value(), 1);
+  node_.reset();
+  ASSERT_EQ(CopyStates(*OpenFile("/other/state.db"), *OpenFile()).status(), Status());
+  EXPECT_THAT(Visit(0), HasSubstr("is incomplete")) << "another import is no repetition";
 
   EXPECT_EQ(import(std::stringbuf(whole.str())), absl::StatusCode::kOk);
   EXPECT_EQ(ask(0), "7");

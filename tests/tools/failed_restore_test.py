@@ -123,6 +123,13 @@ class FailedRestoreTest(BackupTest):
 
         self.assertEqual(self.total(store), 3000)
 
+    def test_another_backup_with_equal_counts_is_no_repetition(self):
+        store, later = SERVERS.nats(), self.data("later.backup")
+        self.quern("backup", later, "--from", self.filled(self.data(), 1))
+        self.interrupt("restore", self.file, to=store)
+
+        self.refused("is incomplete", "restore", later, "--to", store)
+
     def test_the_same_command_completes_postgres_after_the_jobs_are_written(self):
         self.quern("restore", self.file, "--to", SERVERS.nats())
         with self.bank(SERVERS.nats()) as bank:

@@ -78,6 +78,8 @@ size_t BytesOf(const StoredState& state) {
 Status BackupContents::Add(const StoredState& record) {
   using datacenter::HomeRecord;
   const std::string& kind = record.id.kind;
+  // Epochs and the streams of offsets may differ when a migration is repeated.
+  if (kind != kAboutPart && kind != quern::internal::kOffsetPart) digest.Add(record);
   if (IsState(record)) {
     const HomeRecord home = HomeRecord::Decode(true, {.data = {}, .marks = record.snapshot.marks});
     if (home.content == HomeRecord::Content::kState) ++states;

@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "quern/runtime/state_catalog.h"
+#include "state/export_format.h"
 #include "tools/backup/epoch_marks.h"
 #include "tools/backup/store_address.h"
 
@@ -73,6 +74,7 @@ struct BackupContents {
 
   bool has_parts() const { return homes + control_records + queues > 0; }
 
+  quern::internal::RecordsDigest digest = {};
   size_t states = 0;  // without the records of cleared global grains
   size_t homes = 0;
   size_t control_records = 0;

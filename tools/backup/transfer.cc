@@ -164,7 +164,8 @@ class Restoration {
         contents_(contents),
         global_(data.access.owner.global),
         options_(options),
-        note_(contents.ToString() + (data.states_only ? " with --states-only" : "")),
+        note_(contents.ToString() + " (" + contents.digest.ToString() + ")" +
+              (data.states_only ? " with --states-only" : "")),
         to_(to),
         plane_(data.states_only ? nullptr : to.plane()),
         queues_(plane_ == nullptr ? nullptr : plane_->queues()) {}

@@ -9,4 +9,4 @@ quern_cc_library(
   COLD INTERNAL)
 # The stored formats of views, locks, states and schedules.
 target_include_directories(quern_tools_repair PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src ${PROJECT_SOURCE_DIR}/durable/src
-                                                      ${PROJECT_SOURCE_DIR}/node/src)
+                                                      ${PROJECT_SOURCE_DIR}/node/src ${PROJECT_SOURCE_DIR}/runtime/src)

@@ -10,6 +10,7 @@
 #include <xxhash.h>
 
 #include "quern/runtime/internal/history_archive.h"
+#include "quern/runtime/internal/loss_id.h"
 #include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/row_archive.h"
 
@@ -144,6 +145,21 @@ StatusOr<size_t> ExportWriter::Finish() {
   if (!written.ok()) return written;
   return count_;
 }
+
+void RecordsDigest::Add(const StoredState& record) {
+  uint64_t hash = record.snapshot.schema_version;
+  const auto mix = [&hash](const std::string& text) {
+    hash = XXH3_64bits_withSeed(text.data(), text.size(), hash);
+  };
+  mix(record.id.kind);
+  mix(record.id.key);
+  mix(record.snapshot.data);
+  for (const auto& [source, sequence] : record.snapshot.marks)
+    mix(source + "=" + std::to_string(sequence));
+  sum_ += hash;
+}
+
+std::string RecordsDigest::ToString() const { return LossIdOf(sum_); }
 
 Status ReadExport(std::istream& in, const StateCatalog::Visitor& visit) {
   if (!in) return absl::InvalidArgumentError("import states: cannot read: is the file open?");

@@ -29,7 +29,9 @@
 #define QUERN_RUNTIME_SRC_STATE_EXPORT_FORMAT_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <iosfwd>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -55,6 +57,16 @@ class ExportWriter {
   size_t frames_ = 0;
   size_t count_ = 0;  // without the parts of histories and rows
   bool follows_rows_ = false;
+};
+
+// A fingerprint of records in any order, which tells the repetition of a restore from another one. It is stored.
+class RecordsDigest {
+ public:
+  void Add(const StoredState& record);
+  std::string ToString() const;
+
+ private:
+  uint64_t sum_ = 0;
 };
 
 // Calls `visit` for each state and part, and returns its first error, or one of those of ImportStates().

@@ -36,7 +36,9 @@ Status ImportNote::Begin() {
   const StatusOr<std::optional<std::string>> read = ReadImportNote(to_, options_.timeout);
   if (!read.ok()) return read.status();
   if (const std::optional<std::string>& found = *read; found.has_value()) {
-    repeats_ = *found == Text() || (options_.kind.empty() && found->starts_with(kImportNoteStart));
+    const bool covers = options_.kind.empty() ? found->starts_with(kImportNoteStart)
+                                              : found->substr(0, found->rfind(" (")) == Scope();
+    repeats_ = *found == Text() || (covers && options_.replace);
     return absl::OkStatus();
   }
   has_written_ = true;
@@ -48,7 +50,7 @@ Status ImportNote::End(bool has_succeeded, bool has_changed) {
   return removes ? Write(std::nullopt) : absl::OkStatus();
 }
 
-std::string ImportNote::Text() const {
+std::string ImportNote::Scope() const {
   return kImportNoteStart + (options_.kind.empty() ? "all kinds" : "the kind " + options_.kind);
 }
 

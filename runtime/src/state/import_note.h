@@ -6,6 +6,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "quern/runtime/state_transfer.h"
 
@@ -19,8 +20,9 @@ StatusOr<std::optional<std::string>> ReadImportNote(StateCatalog& catalog, Durat
 
 class ImportNote {
  public:
-  // The arguments must outlive it.
-  ImportNote(StateCatalog& to, const StateTransferOptions& options) : to_(to), options_(options) {}
+  // The references must outlive it. `digest` is that of the input.
+  ImportNote(StateCatalog& to, const StateTransferOptions& options, std::string digest)
+      : to_(to), options_(options), digest_(std::move(digest)) {}
 
   // Writes the note, unless the store keeps none, or has that of an earlier failure.
   Status Begin();
@@ -29,11 +31,13 @@ class ImportNote {
   Status End(bool has_succeeded, bool has_changed);
 
  private:
-  std::string Text() const;
+  std::string Scope() const;
+  std::string Text() const { return Scope() + " (" + digest_ + ")"; }
   Status Write(const std::optional<std::string>& text) const;
 
   StateCatalog& to_;
   const StateTransferOptions& options_;
+  const std::string digest_;
   bool has_written_ = false;
   bool repeats_ = false;  // it covers the import whose note it has found
 };

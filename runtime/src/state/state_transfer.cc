@@ -125,10 +125,18 @@ StatusOr<ImportedStates> Import(std::istream& in, StateCatalog& to,
     in.seekg(begin);
     return ReadWanted(in, options, visit);
   };
-  StatusOr<std::set<GrainId>> following = internal::CheckImport(input, to, options);
+  internal::RecordsDigest digest;
+  const auto digested = [&](const StateCatalog::Visitor& visit) {
+    digest = {};
+    return input([&](const StoredState& record) {
+      digest.Add(record);
+      return visit(record);
+    });
+  };
+  StatusOr<std::set<GrainId>> following = internal::CheckImport(digested, to, options);
   if (!following.ok()) return following.status();
   if (!internal::KeepsNotes(to)) following->clear();  // it may ignore states of the input
-  internal::ImportNote note(to, options);
+  internal::ImportNote note(to, options, digest.ToString());
   StateWriter writer(to, options, *std::move(following));
   Status status = note.Begin();
   if (status.ok()) status = writer.Import(input);
