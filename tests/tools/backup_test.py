@@ -218,7 +218,11 @@ class PartsTest(BackupTest):
 
         self.assertIn("stay in the control plane", self.quern("migrate", "--from", SERVERS.nats(), "--to", SERVERS.postgres()))
 
-        self.assertIn("not copied: homes and jobs", self.quern("backup", self.file, "--from", SERVERS.postgres()))
+        backup = ("backup", self.file, "--from", SERVERS.postgres())
+        self.refused("--control-plane", *backup)
+        self.assertEqual(self.total(SERVERS.postgres(), CONTROL_PLANE=SERVERS.nats()), 10_000)
+        self.refused("--control-plane", *backup)
+        self.assertIn("Wrote 10 states from", self.quern(*backup, "--states-only"))
         self.assertIn("2 jobs", self.quern("backup", self.file, "--from", SERVERS.postgres(), "--control-plane", SERVERS.nats()))
 
     def datacenter(self, name, global_plane, **variables):

@@ -70,6 +70,18 @@ StatusOr<PlaneMark> ReadHighestEpochs(const OpenData& from) {
   return present.ok() && present->number < stored->number ? stored : present;
 }
 
+Status CheckPlaneIsNamed(const ClusterData& data, const OpenData& from) {
+  if (data.states_only || from.plane() != nullptr ||
+      data.states.kind != StoreAddress::Kind::kPostgres)
+    return absl::OkStatus();
+  const StatusOr<quern::internal::StoreUser> user = from.states().ReadUser();
+  if (!user.ok() || user->plane_is_embedded) return user.status();
+  return absl::FailedPreconditionError(
+      from.states().name() +
+      " has only the states; homes, jobs and topics are in the control plane: name that with "
+      "--control-plane, or add --states-only");
+}
+
 // Jobs are read before and after the states. So a job that waited at their moment is missed only if it was
 // both sent and finished between the two reads. Homes follow, because a grain has one before its state.
 // Positions precede the states and logs follow them, so a subscriber may repeat a message, but skips none.
@@ -382,11 +394,7 @@ Status OpenData::CheckUnused() const {
 
 StatusOr<BackupContents> WriteBackup(const ClusterData& data, const OpenData& from, bool must_agree,
                                      BackupFile& file, const RecordFilter& keeps) {
-  if (!data.states_only && from.plane() == nullptr &&
-      data.states.kind == StoreAddress::Kind::kPostgres) {
-    std::cerr << "quern: not copied: homes and jobs, and all else that is in the control plane; "
-                 "name it with --control-plane, unless it is embedded\n";
-  }
+  if (Status named = CheckPlaneIsNamed(data, from); !named.ok()) return named;
   BackupContents contents;
   Progress progress("reading");
   const Status written = file.Write([&](const RecordVisitor& write) {

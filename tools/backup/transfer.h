@@ -53,7 +53,8 @@ class OpenData {
 using RecordFilter = std::function<StatusOr<bool>(const StoredState&)>;
 
 // Fills a new file. `must_agree` as in Store::ReadMoment().
-//   DATA_LOSS  The store has a loss that is not accepted, and `data.allows_loss` is not set.
+//   DATA_LOSS            The store has a loss that is not accepted, and `data.allows_loss` is not set.
+//   FAILED_PRECONDITION  The file would lack a part of the cluster's data.
 StatusOr<BackupContents> WriteBackup(const ClusterData& data, const OpenData& from, bool must_agree,
                                      BackupFile& file, const RecordFilter& keeps = nullptr);
 

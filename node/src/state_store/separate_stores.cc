@@ -179,8 +179,8 @@ Status SeparateStores::OpenFor(const Plane& plane, bool is_global) {
     if (status.ok()) note.Write();
     return status;
   };
-  const Status leased =
-      AddLease({store, database.name, options_.node, EpochsOf(plane, is_global), confirm, name});
+  const Status leased = AddLease({store, database.name, options_.node, EpochsOf(plane, is_global),
+                                  confirm, name, plane.is_embedded});
   return leased.ok() ? AddGuard(store, *guard) : leased;
 }
 

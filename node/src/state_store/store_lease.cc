@@ -220,7 +220,8 @@ Status StoreLease::SaveOwn(const StateClaim& claim, bool released) const {
                       .plane = own_,
                       .lease = options_.plane.lease,
                       .released = released,
-                      .node = options_.node});
+                      .node = options_.node,
+                      .plane_is_embedded = options_.plane_is_embedded});
 }
 
 Status StoreLease::TakenBy(const StoreUser& user) const {

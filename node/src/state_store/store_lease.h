@@ -34,6 +34,7 @@ class StoreLease {
     // own, which may be unavailable at the start, and may lose the record.
     std::function<Status(uint64_t store_id, const PlaneEpochs::Sight& plane)> confirm = nullptr;
     std::string setting = {};  // that names the store, if it is a database
+    bool plane_is_embedded = false;
     std::string key = std::string(kStoreUserKey);
     bool raises_epochs = true;  // false once the node serves, because that would end all grains
     // The control planes that the leases of this start have outwaited, so that each costs only one wait.

@@ -17,12 +17,13 @@ namespace quern::internal {
 
 // Stored. The fields are numbered by their order, so new ones go to the end.
 struct StoreUser {
-  uint64_t store_id = 0;  // random; a dump of the database keeps it
-  PlaneMark plane = {};   // no epoch in the store is of a later incarnation or era
-  uint64_t renewal = 0;   // random, and new with each write
-  Duration lease = {};    // the record is renewed several times within it
-  bool released = true;   // the last node has left
-  std::string node = {};  // the last writer, for people
+  uint64_t store_id = 0;           // random; a dump of the database keeps it
+  PlaneMark plane = {};            // no epoch in the store is of a later incarnation or era
+  uint64_t renewal = 0;            // random, and new with each write
+  Duration lease = {};             // the record is renewed several times within it
+  bool released = true;            // the last node has left
+  std::string node = {};           // the last writer, for people
+  bool plane_is_embedded = false;  // so the store has all that lasts; older nodes leave it out
 };
 
 class StoreUserWatch {
