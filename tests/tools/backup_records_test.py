@@ -159,6 +159,8 @@ class RecordsTest(BackupTest):
 
         ask_jetstream(shared, f"{self.name}east.novelty", root=f"$KV.{self.name}east-state")
         self.assertRegex(run(*live, "--global", "--from", shared, env=self.variables).stderr, "unknown class, such as .*novelty")
+        strict = run("backup", self.file, "--global", "--from", shared, env=self.variables)
+        self.assertRegex(strict.stderr, "novelty.*\nNothing was changed")
 
     def test_drains_labels_and_the_order_of_global_tokens_survive_the_loss_of_all_servers(self) -> None:
         admin = {"ADMIN_LISTEN": self.admin, "ADMIN_WRITABLE": "yes"}

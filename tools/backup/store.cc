@@ -52,13 +52,6 @@ Status Store::CheckUserIsSilent() {
   return absl::OkStatus();
 }
 
-void Store::ReportUnknown(const std::string& record) {
-  if (std::exchange(has_unknown_, true)) return;
-  std::cerr << Printable("quern: warning: " + name_ + " has records of an unknown class, such as " +
-                         record + ", which a copy may lack: use the `quern` of the nodes' version")
-            << "\n";
-}
-
 Status Store::KeepsHistory() {
   const auto* const archive = quern::internal::HistoryArchive::Of(catalog().store());
   if (archive != nullptr) return archive->KeepsHistory();

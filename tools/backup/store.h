@@ -84,8 +84,9 @@ class Store {
   // Returns FAILED_PRECONDITION if a node renews that record.
   Status CheckUserIsSilent();
 
-  // Warns of a record that the table of record classes does not know, unless it has done so before.
-  void ReportUnknown(const std::string& record);
+  // Notes a record that the table of record classes does not know. unknown() is the last one, or "".
+  void ReportUnknown(const std::string& record) { unknown_ = record; }
+  const std::string& unknown() const { return unknown_; }
 
   // Returns this object if it is a control plane, and else null.
   virtual PlaneStore* plane() { return nullptr; }
@@ -95,7 +96,7 @@ class Store {
 
  private:
   const std::string name_;
-  bool has_unknown_ = false;
+  std::string unknown_;
 };
 
 }  // namespace quern::tools

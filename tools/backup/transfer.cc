@@ -70,6 +70,17 @@ StatusOr<PlaneMark> ReadHighestEpochs(const OpenData& from) {
   return present.ok() && present->number < stored->number ? stored : present;
 }
 
+Status CheckAllIsKnown(const Store& store, bool must_agree) {
+  if (store.unknown().empty()) return absl::OkStatus();
+  const std::string problem =
+      Printable(store.name() + " has records of an unknown class, such as " + store.unknown() +
+                ", which a copy may lack: use the `quern` of the nodes' version");
+  if (must_agree)
+    return absl::FailedPreconditionError(problem + ", or quern backup --allow-inconsistent");
+  std::cerr << "quern: warning: " << problem << "\n";
+  return absl::OkStatus();
+}
+
 Status CheckPlaneIsNamed(const ClusterData& data, const OpenData& from) {
   if (data.states_only || from.plane() != nullptr ||
       data.states.kind != StoreAddress::Kind::kPostgres)
@@ -119,6 +130,9 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
   if (status.ok()) status = read_jobs_and(RecordBackup::kLog);
   if (status.ok() && plane != nullptr && owner.global) status = plane->ReadHomes(visit);
   if (status.ok() && plane != nullptr) status = ReadControlRecords(*plane, visit);
+  if (status.ok()) status = CheckAllIsKnown(from.states(), must_agree);
+  if (status.ok() && plane != nullptr && plane != &from.states())
+    status = CheckAllIsKnown(*plane, must_agree);
   const StatusOr<PlaneMark> epochs = status.ok() ? ReadHighestEpochs(from) : status;
   if (!epochs.ok()) return epochs.status();
   return visit(AboutPart(owner, *epochs, *one_moment, queues != nullptr));
