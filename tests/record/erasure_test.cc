@@ -4,6 +4,8 @@
 #include <string>
 
 #include "erasure_rig.h"
+#include "quern/channel/internal/parking.h"
+#include "quern/channel/memory_durable_store.h"
 
 namespace quern::erasure_test {
 
@@ -212,6 +214,16 @@ TEST_P(ErasureTest, AnOlderBackupBringsNoErasedContentBackButANewerOneIsWhole) {
   restore(newer.str());
   EXPECT_THAT(user().Ask(Show{}), IsOkAndHolds("back0"));
   EXPECT_EQ(ListSchedules(user()).value().size(), 1);
+}
+
+TEST_P(ErasureRulesTest, ItFailsIfTheStoreOfParkedMessagesIsClosed) {
+  auto& parking = system_->Service<durable::Parking>();
+  const auto parked = MemoryDurableStore();
+  parking.SetStore(parked);
+
+  parking.Stop();
+
+  EXPECT_THAT(EraseNow(), StatusIs(Code::kCancelled, HasSubstr("parked messages")));
 }
 
 TEST_P(ErasureRulesTest, WrongTargetsAreRefused) {

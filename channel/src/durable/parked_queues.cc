@@ -22,6 +22,12 @@ Status NoStoreToParkIn() {
 void ParkedQueues::SetStore(const std::shared_ptr<DurableStore>& store) {
   const absl::MutexLock lock(&mutex_);
   store_ = store;
+  has_store_ = store != nullptr;
+}
+
+bool ParkedQueues::has_store() const {
+  const absl::MutexLock lock(&mutex_);
+  return has_store_;
 }
 
 void ParkedQueues::Stop() {

@@ -32,6 +32,8 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
 
   void SetStore(const std::shared_ptr<DurableStore>& store);
   void Stop();
+  // Returns true if a store was set, even after Stop().
+  bool has_store() const;
 
   // Includes a queue in Count(). A count creates its queue, so kParkedQueue is left out until the
   // System has a use for it.
@@ -94,6 +96,7 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   Time counted_at_ ABSL_GUARDED_BY(mutex_) = Time::min();  // its end
   Throttle successes_ ABSL_GUARDED_BY(mutex_);
   Throttle failures_ ABSL_GUARDED_BY(mutex_);
+  bool has_store_ ABSL_GUARDED_BY(mutex_) = false;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

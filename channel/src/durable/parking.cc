@@ -267,8 +267,9 @@ Status Parking::Discard(const std::string& queue, uint64_t sequence) {
 }
 
 StatusOr<size_t> Parking::DiscardOfGrain(const std::string& path, Time deadline) {
+  if (!queues_->has_store()) return 0;
   const StatusOr<QueueView> view = queues_->Open(std::string(kParkedQueue), kCallTimeout);
-  if (!view.ok()) return 0;
+  if (!view.ok()) return absl::CancelledError("this node has closed its durable store");
   size_t count = 0;
   for (uint64_t from = 1;;) {
     const auto page = internal::AwaitResult<StatusOr<std::vector<StoredRecord>>>(
