@@ -23,12 +23,14 @@
 //   read N     prints the sequences of the next N messages of the subscription "audit"
 //   spread 0   starts a singleton and an eager grain with a schedule; it needs QUERN_BANK_BRANCH
 //   close N    clears the account N
+//   park N     parks a message for the customer N, and one from its outbox
 //   count 0    prints the numbers of boxes and of marks, the cents in the boxes, and those in the state
 
 #include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <cstdlib>
+#include <future>
 #include <iostream>
 #include <memory>
 #include <string>
@@ -36,6 +38,7 @@
 #include <thread>
 #include <vector>
 
+#include "quern/channel/internal/parking.h"
 #include "quern/channels.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/cluster_node.h"
@@ -268,6 +271,7 @@ class Bank {
     }
     if (command == "spread") Spread();
     if (command == "send") Send(n);
+    if (command == "park") Park("customer/" + std::to_string(n));
     return "OK";
   }
 
@@ -357,6 +361,19 @@ class Bank {
     QUERN_CHECK(
         quern::SetSchedule(branch, "audit", quern::When::Every(std::chrono::hours(1))).ok());
     QUERN_CHECK(quern::SpawnSingleton<ClerkApi>(system_, "c", "desk").ok());
+  }
+
+  void Park(const std::string& grain) {
+    using Letter = quern::durable::ParkedLetter;
+    for (const Letter& letter :
+         {Letter{.receiver = grain},
+          Letter{.source = "outbox of " + grain + " to account/0", .receiver = "account/0"}}) {
+      const auto parked = std::make_shared<std::promise<quern::Status>>();
+      system_.Service<quern::durable::Parking>().Park(
+          letter, 1, absl::UnavailableError("closed"),
+          [parked](const quern::Status& status) { parked->set_value(status); });
+      QUERN_CHECK(parked->get_future().get().ok());
+    }
   }
 
   void Send(int count) {

@@ -56,6 +56,39 @@ class EraseTest(BackupTest):
     def test_postgres(self):
         self.check(SERVERS.postgres())
 
+    def test_a_restore_brings_nothing_of_an_erased_grain_back(self):
+        older = self.data("older.backup")
+        for store in (self.data(), SERVERS.postgres(), SERVERS.nats()):
+            with self.subTest(store.split(":")[0]):
+                with self.node(store):
+                    self.move("7", STREET)
+                    self.move("8", "Mill Lane")
+                    self.quern("backup", older, "--from", store, "--allow-inconsistent")
+                    self.quern("erase", "customer/7")
+
+                for _ in range(2):
+                    self.quern("restore", older, "--to", store, "--replace")
+
+                self.assertFalse(self.backup_has_the_street(store))
+                self.assertIn(b"Mill Lane", pathlib.Path(self.file).read_bytes())
+
+    def test_a_restore_leaves_out_the_parked_messages_from_before_an_erasure(self):
+        store = SERVERS.nats()
+        with self.node(store) as bank:
+            for key in (7, 8, 9):
+                self.move(key, STREET)
+            self.quern("erase", "customer/9")
+            for key in (7, 8, 9):
+                bank.do("park", key)
+            self.quern("backup", self.file, "--from", store, "--allow-inconsistent")
+            self.quern("erase", "customer/7")
+
+        self.quern("restore", self.file, "--to", store, "--replace")
+
+        with self.node(store):
+            for key, count in ((7, 0), (8, 2), (9, 2)):
+                self.assertIn(f"and {count} parked messages", self.quern("erase", f"customer/{key}"))
+
     def test_mistakes_are_refused(self):
         with self.node(self.data()):
             self.assertIn("write KIND/KEY", self.quern("erase", "customer", code=2))

@@ -123,6 +123,19 @@ class FailedRestoreTest(BackupTest):
 
         self.assertEqual(self.total(store), 3000)
 
+    def test_the_repetition_still_knows_the_erasures_of_its_target(self):
+        store, customers = SERVERS.nats(), {"ADMIN_WRITABLE": "yes", "BANK_CUSTOMERS": "yes"}
+        for each, command in ((self.data(), ("ask", "customer/7", "Move", '{"street": "Mill Lane"}')), (store, ("erase", "customer/7"))):
+            with self.bank(each, **customers):
+                self.quern(*command, "--timeout", "30s")
+        self.quern("backup", self.file, "--from", self.data())
+
+        self.interrupt("restore", self.file, "--replace", to=store)
+        self.quern("restore", self.file, "--to", store)
+
+        self.quern("backup", self.file, "--from", store)
+        self.assertFalse(b"Mill Lane" in pathlib.Path(self.file).read_bytes())
+
     def test_another_backup_with_equal_counts_is_no_repetition(self):
         store, later = SERVERS.nats(), self.data("later.backup")
         self.quern("backup", later, "--from", self.filled(self.data(), 1))

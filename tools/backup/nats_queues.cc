@@ -11,7 +11,9 @@
 #include "jetstream_format.h"
 #include "json_fields.h"
 #include "quern/channel/internal/jetstream_names.h"
+#include "quern/channel/internal/parking.h"
 #include "quern/cluster/internal/nats_servers.h"
+#include "quern/runtime/codec.h"
 #include "tools/backup/nats_stream.h"
 #include "tools/backup/parts.h"
 #include "tools/backup/queues.h"
@@ -45,6 +47,21 @@ Status VisitPosition(const NatsStream::Message& position, const RecordVisitor& v
   return visit(Part(kPositionPart, position.subject, jetstream::EncodeRecord(std::move(record))));
 }
 
+// Returns true for a message that Parking::DiscardOfGrain() removes for one of the grains.
+bool IsParkedFor(const std::set<std::string>& grains, const StoredState& part) {
+  if (grains.empty() || part.id.kind != kJobPart) return false;
+  const DurableRecord record = jetstream::DecodeRecord(part.snapshot.data).record;
+  durable::ParkedLetter letter;
+  if (record.type != durable::kParkedType ||
+      !DerivedCodec<durable::ParkedLetter>::Decode(record.bytes, &letter).ok()) {
+    return false;
+  }
+  if (grains.contains(letter.receiver)) return true;
+  if (!letter.source.starts_with(durable::kOutboxSource)) return false;
+  const std::string route = letter.source.substr(durable::kOutboxSource.size());
+  return grains.contains(route.substr(0, route.rfind(" to " + letter.receiver)));
+}
+
 class NatsQueues final : public Queues {
  public:
   NatsQueues(JetStreamApi& api, std::string place) : api_(api), place_(std::move(place)) {}
@@ -65,7 +82,8 @@ class NatsQueues final : public Queues {
   }
 
   // A stream is deleted and not purged, because its settings and its consumer may differ.
-  Status Replace(const RecordSource& records, bool with_topics) override {
+  Status Replace(const RecordSource& records, bool with_topics,
+                 const std::set<std::string>& erased) override {
     const auto bucket = NatsStream(api_, "KV_" + cluster::BucketOf(place_) + "-state").Describe();
     if (!bucket.ok()) return bucket.status();
     const uint64_t replicas = cluster::NumberOf(bucket->config, "num_replicas");
@@ -75,8 +93,10 @@ class NatsQueues final : public Queues {
     Status status = ForEachStream(RecordBackup::kQueue, remove);
     if (status.ok() && with_topics) status = ForEachStream(RecordBackup::kLog, remove);
     if (status.ok() && with_topics) status = ForEachStream(RecordBackup::kPositions, remove);
-    if (status.ok())
-      status = records([&](const StoredState& part) { return Write(part, replicas); });
+    const auto write = [&](const StoredState& part) {
+      return IsParkedFor(erased, part) ? absl::OkStatus() : Write(part, replicas);
+    };
+    if (status.ok()) status = records(write);
     for (auto& [name, target] : targets_) {
       if (status.ok()) status = target.stream.SkipTo(target.last);
     }

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "quern/cluster/internal/record_classes.h"
@@ -29,7 +30,9 @@ class Queues {
   virtual StatusOr<size_t> Count(RecordBackup which) = 0;
 
   // Leaves exactly the streams and messages among `records`. Topics stay unless `with_topics` is set.
-  virtual Status Replace(const RecordSource& records, bool with_topics) = 0;
+  // It leaves out the parked messages for and from the grains whose paths are in `erased`.
+  virtual Status Replace(const RecordSource& records, bool with_topics,
+                         const std::set<std::string>& erased) = 0;
 };
 
 class JetStreamApi;

@@ -6,6 +6,7 @@
 #include "quern/cluster/internal/restore_note.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/history_archive.h"
+#include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/restore_target.h"
 #include "quern/runtime/internal/row_store.h"
 #include "quern/runtime/internal/state_row.h"
@@ -64,12 +65,16 @@ bool Store::KeepsRows() {
 }
 
 // It deletes all states first, because finding those that `states` lacks would need all ids in memory.
+// The record of an erased grain stays until it is replaced, so that a repetition still knows that erasure.
 Status Store::Replace(StateCatalog& through, const RecordSource& states) {
   const auto deletions = [this](const RecordVisitor& visit) {
     const Status emptied =
         KeepsHistory().ok() ? visit(quern::internal::RecordOfPart({})) : Status();
     if (!emptied.ok()) return emptied;
-    return ForEach([&](const StoredState& old) { return visit({.id = old.id, .exists = false}); });
+    return ForEach([&](const StoredState& old) {
+      const bool is_erased = quern::internal::LastErasureOf(old.snapshot) != 0;
+      return is_erased ? absl::OkStatus() : visit({.id = old.id, .exists = false});
+    });
   };
   for (const RecordSource& records : {RecordSource(deletions), states}) {
     const Status written = quern::internal::WriteRecords(records, through, kStoreCallTimeout);

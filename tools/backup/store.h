@@ -62,7 +62,8 @@ class Store {
   bool KeepsRows();
 
   // Leaves exactly `states`, with their histories, and makes nodes accept the store. It writes to
-  // `through`, which is catalog() or wraps that. The records have passed JoinRows().
+  // `through`, which is catalog() or wraps that. The records have passed JoinRows(), and
+  // include one for each grain that the store knows as erased.
   // After an error it may have any part of the old states or of the new ones, unless
   // replaces_atomically().
   virtual Status Replace(StateCatalog& through, const RecordSource& states);

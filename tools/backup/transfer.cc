@@ -1,6 +1,8 @@
 #include "tools/backup/transfer.h"
 
 #include <iostream>
+#include <map>
+#include <set>
 
 #include <absl/strings/str_cat.h>
 
@@ -253,8 +255,18 @@ class Restoration {
         });
       };
     };
-    Status status;
-    if (ReplacesQueues()) status = queues_->Replace(records(IsOfStreams), contents_.has_all_topics);
+    Store& store = to_.states();
+    std::map<GrainId, uint64_t> erasures;
+    const auto erased = quern::internal::ErasedStates::In([&](const RecordVisitor& visit) {
+      return store.ForEach([&](const StoredState& state) {
+        const uint64_t erasure = quern::internal::LastErasureOf(state.snapshot);
+        if (erasure != 0 && IsState(state)) erasures[state.id] = erasure;
+        return visit(state);
+      });
+    });
+    Status status = erased.status();
+    if (status.ok() && ReplacesQueues())
+      status = ReplaceQueues(records(IsOfStreams), std::move(erasures));
     if (status.ok() && WritesHomes()) {
       status = plane_->WriteHomes(
           records([](const StoredState& record) { return record.id.kind == kHomePart; }));
@@ -264,21 +276,37 @@ class Restoration {
           [this](const StoredState& part) { return WriteControlRecord(*plane_, part); });
     }
     if (!status.ok()) return status;
+    return WriteStates(records(IsOfGrains), *erased);
+  }
+
+  // The parked messages of a grain stay if the file is from after its erasure.
+  Status ReplaceQueues(const RecordSource& streams, std::map<GrainId, uint64_t> erasures) {
+    const auto forget_seen = [&](const StoredState& record) {
+      const auto erasure = erasures.find(record.id);
+      if (erasure != erasures.end() &&
+          quern::internal::LastErasureOf(record.snapshot) >= erasure->second)
+        erasures.erase(erasure);
+      return absl::OkStatus();
+    };
+    if (Status read = erasures.empty() ? Status() : file_.Read(forget_seen); !read.ok())
+      return read;
+    std::set<std::string> paths;
+    for (const auto& [id, erasure] : erasures) paths.insert(id.ToString());
+    return queues_->Replace(streams, contents_.has_all_topics, paths);
+  }
+
+  Status WriteStates(const RecordSource& records, const quern::internal::ErasedStates& erased) {
     Store& store = to_.states();
     const bool is_one_write = store.replaces_atomically() && !global_;
-    const auto erased = quern::internal::ErasedStates::In(
-        [&](const RecordVisitor& visit) { return store.ForEach(visit); });
-    if (!erased.ok()) return erased.status();
     RecordSource states = [&](const RecordVisitor& save) {
-      Status saved = erased->Filter(records(IsOfGrains), /*adds_missing=*/true,
-                                    quern::internal::JoinRows(save));
+      Status saved = erased.Filter(records, /*adds_missing=*/true, quern::internal::JoinRows(save));
       for (const StoredState& kind : contents_.descriptions) {
         if (saved.ok() && is_one_write) saved = save(kind);
       }
       return saved;
     };
     if (store.replaces_atomically() && !store.KeepsRows()) states = WithImportedWork(states);
-    status = ReplaceStates(states);
+    Status status = ReplaceStates(states);
     // Nodes accept another store for their region only with this note, which a database writes itself.
     if (status.ok() && store.plane() != nullptr && !store.plane()->owner().region.empty())
       status =
