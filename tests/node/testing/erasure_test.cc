@@ -10,6 +10,8 @@
 #include "../../record/marker.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/cluster/embedded_control_plane.h"
+#include "quern/cluster_client.h"
+#include "quern/cluster_node.h"
 #include "quern/erase.h"
 #include "quern/outbox.h"
 #include "quern/runtime/call_headers.h"
@@ -250,6 +252,23 @@ TEST_F(ClusterErasureTest, TheRecordsOfEarlierPlacementsAreErased) {
   EXPECT_EQ(Found(), "");
   ChangeTo({.scope = GrainScope::kDatacenter});
   EXPECT_THAT(user().Ask(Show{}), IsOkAndHolds(""));
+}
+
+TEST(ErasureInAClientTest, ItIsRefusedAndChangesNothing) {
+  const auto node =
+      ClusterNode::Start({.cluster = "erasure", .kinds = {KindOf<User>()}, .log = LogLevel::kError})
+          .value();
+  const auto client =
+      ClusterClient::Connect({.cluster = "erasure", .nodes = {node->Members().at(0).address}})
+          .value();
+  const auto user = client->Grain<UserApi>("7");
+  ASSERT_THAT(user.Ask(Move{"Mill Lane"}), IsOk());
+
+  EXPECT_THAT(
+      Erase(client->system(), {"user", "7"}),
+      testing::StatusIs(absl::StatusCode::kFailedPrecondition, ::testing::HasSubstr("on a node")));
+
+  EXPECT_THAT(user.Ask(Show{}), IsOkAndHolds(::testing::HasSubstr("Mill Lane")));
 }
 
 }  // namespace quern::erasure_test
