@@ -60,6 +60,7 @@ quern_cc_library(
     progress.cc
     region_move.cc
     region_plan.cc
+    restoration.cc
     store.cc
     store_address.cc
     transfer.cc

@@ -76,6 +76,10 @@ struct RestoreOptions {
 StatusOr<std::string> RestoreBackup(const BackupFile& file, const BackupContents& contents,
                                     const ClusterData& to, const RestoreOptions& options);
 
+// Returns the error with a further line.
+Status WithRemark(const Status& error, const std::string& remark);
+// Returns the FAILED_PRECONDITION for a store that has this note of a restore.
+Status Incomplete(const Store& store, const std::string& note, const std::string& way_out);
 // Returns the error with the remark that nothing was changed.
 Status Unchanged(const Status& error);
 
