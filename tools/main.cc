@@ -66,7 +66,7 @@ constexpr Command kCommands[] = {
     {"replicas", "raises the replicas of a cluster's streams in NATS", RunReplicas},
     {"backup", "writes the states, homes and jobs of a cluster to a file", RunBackup},
     {"restore", "fills a store from a backup", RunRestore},
-    {"migrate", "copies a stopped cluster's data to another store", RunMigrate},
+    {"migrate", "moves a stopped cluster's data to another store", RunMigrate},
     {"completion", "prints the completion for bash, zsh or fish", Completion},
     {"manual", "prints the man page", Manual},
 };

@@ -180,6 +180,14 @@ class BackupTest(CommandTest):
     def bank(self, store, **variables):
         return Bank(self.name, store, self.folder / f"{unique_name()}.log", **variables)
 
+    def assert_nodes_refuse(self, text, store, **variables):
+        bank = self.bank(store, **variables)
+        try:
+            self.assertEqual(bank.process.communicate(timeout=PATIENCE)[0], "")
+        finally:
+            bank.process.kill()
+        self.assertIn(text, bank.log.read_text())
+
     def data(self, name="data"):
         return str(self.folder / name)
 

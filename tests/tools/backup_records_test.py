@@ -4,6 +4,7 @@ import contextlib
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import unittest
 
@@ -207,10 +208,10 @@ class RecordsTest(BackupTest):
         with self.datacenter("west", old) as bank:
             bank.do("open", 3)
             self.assertEqual([bank.do("close", 0), bank.do("close", 1), bank.do("balance", 3)], ["OK", "OK", "0"])
-        migrate = ("migrate", "--global", "--from", old)
+        migrate = ("migrate", "--global", "--from")
 
-        self.assertRegex(self.quern(*migrate, "--to", own), "4 homes.*\nKept 2 cleared grains")
-        self.assertRegex(self.quern(*migrate, "--to", new, "--datacenter-store", f"west={own}"), "2 homes.*\nDropped 3 finished records")
+        self.assertRegex(self.quern(*migrate, old, "--to", own), "4 homes.*\nKept 2 cleared grains")
+        self.assertRegex(self.quern(*migrate, own, "--to", new, "--datacenter-store", f"west={own}"), "2 homes.*\nDropped 3 finished records")
 
         refused = self.datacenter("west", new)
         refused.process.communicate(timeout=PATIENCE)
@@ -221,7 +222,8 @@ class RecordsTest(BackupTest):
 
     def test_a_migration_drops_a_cleared_consumer_on_request_unless_an_outbox_waits(self) -> None:
         def accounts(target: str, *flags: str) -> list[str]:
-            self.quern("migrate", "--from", self.data(), "--to", self.data(target), *flags)
+            source = shutil.copytree(self.data(), self.data(f"before-{target}"))
+            self.quern("migrate", "--from", source, "--to", self.data(target), *flags)
             return [state[1] for state in states_in(self.data(target)) if state[0] == "account"]
 
         with self.bank(self.data()) as bank:
@@ -248,12 +250,18 @@ class RecordsTest(BackupTest):
         for shared in (SERVERS.nats("second"), own):
             self.setUp()
             self.filled(own, jobs=1, DATA=self.data())
-            self.variables |= {"QUERN_DATACENTER": "eu", "QUERN_GLOBAL_CONTROL_PLANE": shared}
+            with self.bank(own, DATA=self.data(), BANK_BRANCH="1") as bank:
+                bank.do("spread", 0)
             move = ("migrate", "--into-datacenter", "eu", "--from", own)
 
+            self.refused("QUERN_GLOBAL_CONTROL_PLANE", *move, "--states-only")
+            self.variables |= {"QUERN_DATACENTER": "eu", "QUERN_GLOBAL_CONTROL_PLANE": shared}
             self.refused("1 job cannot move", *move)
             self.quern(*move, "--states-only")
 
+            self.assert_nodes_refuse("set QUERN_DATACENTER" if shared == own else "is outdated", own)
+            self.quern("backup", self.file, "--global", "--states-only")
+            self.assertIn(b"quern.named.clerk", pathlib.Path(self.file).read_bytes())
             with self.datacenter("eu", shared, DATA=self.data()) as eu, self.datacenter("us", shared, SERVERS.etcd()) as us:
                 self.assertEqual((us.do("audit", 5), eu.do("audit", 11)), ("5000", "10000"))
 

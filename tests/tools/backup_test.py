@@ -74,7 +74,12 @@ class StoresTest(BackupTest):
         states = states_in(self.data("data/state.db"))
         self.assertIn("quern.schedules.page", {state[0] for state in states})
         self.assertEqual(states_in(self.data("last.db")), states)
-        self.assertEqual([self.total(store, 300) for store in stores[1:-1]], [300_000] * 4)
+        for left, source in reversed(list(zip(stores, stores[1:], strict=False))):
+            self.assert_nodes_refuse("is outdated", left)
+            self.refused("is outdated", "backup", self.file, "--from", left, "--states-only")
+            self.refused("is outdated", "migrate", "--from", left, "--to", source, "--replace")
+            self.quern("migrate", "--from", source, "--to", left, "--replace")
+            self.assertEqual(self.total(left, 300), 300_000)
 
     def test_an_error_names_the_flag_of_a_missing_file(self):
         nats = SERVERS.nats().replace(f"bank:{PASSWORD}@", "")  # a password in the URL excludes the file
@@ -190,9 +195,10 @@ class PartsTest(BackupTest):
         said = self.quern("migrate", "--from", SERVERS.nats(), "--to", SERVERS.nats("second"))
 
         self.assertIn("10 states, 5 jobs", said)
-        for store in (SERVERS.nats("second"), SERVERS.nats()):
-            with self.bank(store) as bank:
-                self.assertEqual(bank.do("take", 5), "0 1 2 3 4")
+        with self.bank(SERVERS.nats("second")) as bank:
+            self.assertEqual(bank.do("take", 5), "0 1 2 3 4")
+        self.assertIn("10 states, 5 jobs", self.quern("backup", self.file, "--from", SERVERS.nats(), "--allow-inconsistent"))
+        self.refused("is outdated", "backup", self.file, "--from", SERVERS.nats(), "--allow-inconsistent")
 
     def test_replace_leaves_exactly_the_jobs_of_the_file(self):
         self.quern("backup", self.file, "--from", self.filled(SERVERS.nats(), jobs=2))
@@ -251,11 +257,7 @@ class PartsTest(BackupTest):
 
         self.variables["QUERN_LEASE"] = "6s"
         self.assertIn("2 homes", self.quern("migrate", "--global", "--from", SERVERS.etcd(), "--to", SERVERS.nats("second")))
-        self.quern("migrate", "--global", "--from", SERVERS.nats("second"), "--to", SERVERS.postgres())
 
-        self.assertIn("2 homes", self.quern("backup", self.file, "--global", "--from", SERVERS.nats("second")))
-        self.quern("backup", self.data("other"), "--global", "--from", SERVERS.postgres(), "--control-plane", SERVERS.nats("second"))
-        self.assertEqual(os.path.getsize(self.data("other")), os.path.getsize(self.file))
         self.assertIn("Wrote", self.quern("backup", self.file, "--datacenter", "west", "--from", SERVERS.nats()))
         refused = self.datacenter("west", SERVERS.nats("second"))
         refused.process.communicate(timeout=PATIENCE)
@@ -263,6 +265,12 @@ class PartsTest(BackupTest):
         with self.datacenter("west", SERVERS.nats("second"), ACCEPT_GLOBAL_STORE=accepted) as bank:
             until("the recovery of the new global control plane", lambda: "UNAVAILABLE" not in bank.do("cart", 0))
             self.assertEqual(bank.do("cart", 0), "5 5")
+
+        self.assertIn("2 homes", self.quern("backup", self.file, "--global", "--from", SERVERS.nats("second")))
+        self.quern("migrate", "--global", "--from", SERVERS.nats("second"), "--to", SERVERS.postgres())
+        self.quern("backup", self.data("other"), "--global", "--from", SERVERS.postgres(), "--control-plane", SERVERS.nats("second"))
+        self.assertEqual(os.path.getsize(self.data("other")), os.path.getsize(self.file))
+        self.assert_nodes_refuse("is outdated", SERVERS.nats(), DATACENTER="west", GLOBAL_CONTROL_PLANE=SERVERS.nats("second"))
 
 
 class MistakesTest(BackupTest):

@@ -82,14 +82,6 @@ class FailedRestoreTest(BackupTest):
         self.assertTrue(is_stuck, said)
         return said
 
-    def assert_nodes_refuse(self, store, **variables):
-        bank = self.bank(store, **variables)
-        try:
-            self.assertEqual(bank.process.communicate(timeout=PATIENCE)[0], "")
-        finally:
-            bank.process.kill()
-        self.assertIn("is incomplete", bank.log.read_text())
-
     def test_postgres_keeps_its_states_if_the_connection_fails(self):
         store = self.filled(SERVERS.postgres(), 3)
 
@@ -103,11 +95,11 @@ class FailedRestoreTest(BackupTest):
             with self.subTest(command[0]):
                 self.interrupt(*command, to=store)
 
-                self.assert_nodes_refuse(store)
+                self.assert_nodes_refuse("is incomplete", store)
                 self.assertIn(f"{ACCOUNTS} states", self.quern(*command, "--to", store))
 
                 self.assertEqual(self.total(store, ACCOUNTS), 1000 * ACCOUNTS)
-                self.refused("add --replace", *command, "--to", store)
+                self.refused("add --replace" if command[0] == "restore" else "is outdated", *command, "--to", store)
 
     def test_an_incomplete_store_replaces_no_backup_and_takes_another_file_only_with_replace(self):
         store, small = SERVERS.nats(), self.data("small.backup")
@@ -151,7 +143,7 @@ class FailedRestoreTest(BackupTest):
         command = ("restore", self.file, "--control-plane", SERVERS.nats("second"))
 
         self.assertIn("Repeat this command", self.interrupt(*command, to=SERVERS.postgres(), kills=False))
-        self.assert_nodes_refuse(SERVERS.postgres(), CONTROL_PLANE=SERVERS.nats("second"))
+        self.assert_nodes_refuse("is incomplete", SERVERS.postgres(), CONTROL_PLANE=SERVERS.nats("second"))
         self.quern(*command, "--to", SERVERS.postgres())
 
         with self.bank(SERVERS.postgres(), CONTROL_PLANE=SERVERS.nats("second")) as bank:

@@ -114,9 +114,14 @@ StatusOr<ClusterData> ClusterArguments::RegionData(const std::string& region,
 }
 
 StatusOr<ClusterData> ClusterArguments::GlobalData() const {
-  if (node_.global_control_plane.empty() || node_.global_control_plane == "embedded") {
-    return absl::NotFoundError("no global control plane is named");
+  if (node_.global_control_plane.empty()) {
+    return absl::FailedPreconditionError(
+        "other datacenters find the states only in the global store: run this with the variables "
+        "of "
+        "a node of the new datacenter, which have QUERN_GLOBAL_CONTROL_PLANE");
   }
+  if (node_.global_control_plane == "embedded")
+    return absl::NotFoundError("the global control plane is embedded");
   ClusterArguments global;
   global.node_.config_file = node_.config_file;
   global.access_.owner = {.cluster = access_.owner.cluster, .global = true};

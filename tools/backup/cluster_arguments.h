@@ -31,7 +31,9 @@ class ClusterArguments {
   // Acts as --global. Call it before Complete().
   void ChooseGlobal() { access_.owner.global = true; }
 
-  // Returns the node's global store for this cluster, or NOT_FOUND if its settings name none.
+  // Returns the node's global store for this cluster.
+  //   NOT_FOUND            It is embedded.
+  //   FAILED_PRECONDITION  The settings name none.
   StatusOr<ClusterData> GlobalData() const;
 
   // Returns the data of each NAME=STORE.

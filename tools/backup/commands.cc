@@ -13,6 +13,9 @@
 #include <vector>
 
 #include "control_plane/region_notes.h"
+#include "homes/home_check.h"
+#include "quern/cluster/internal/restore_note.h"
+#include "quern/runtime/internal/named_kind.h"
 #include "tools/backup/cluster_arguments.h"
 #include "tools/backup/finished_records.h"
 #include "tools/backup/plane_store.h"
@@ -54,7 +57,7 @@ Stop the nodes first. The file may also be one of ExportStates(). After a failur
 )";
 
 constexpr char kMigrateHelp[] =
-    R"(Copies the states, homes, jobs and topics of a stopped cluster to another store.
+    R"(Moves the states, homes, jobs and topics of a stopped cluster to another store.
 
 Usage: quern migrate [options]
 
@@ -65,7 +68,8 @@ Examples
   quern migrate --cluster shop --into-datacenter eu --from nats://nats-1
   quern migrate --cluster shop --into-region eu=eu-west,eu-north --from tls://global --to tls://eu --home 'account/DE*=eu-west'
 
-The source keeps its data, except after --into-region. The copy passes through a temporary file in TMPDIR or /var/tmp.
+Nodes no longer start on the source; for a copy, use backup and restore. --into-region deletes what it has moved instead.
+The data pass through a temporary file in TMPDIR or /var/tmp.
 )";
 
 constexpr char kStoreHelp[] =
@@ -163,30 +167,49 @@ void KeepPartsInTheirPlane(ClusterData& from, ClusterData& to) {
   from.states_only = to.states_only = true;
 }
 
+StatusOr<OpenData> OpenSource(const ClusterData& from) {
+  StatusOr<OpenData> source = OpenData::Open(
+      from, StoreUse::kExisting, from.states_only ? std::nullopt : std::optional(StoreUse::kRead));
+  const Status unused = source.ok() ? source->CheckUnused() : source.status();
+  if (!unused.ok()) return Unchanged(unused);
+  return source;
+}
+
+// Keeps nodes with the former setting from serving the outdated states.
+Status RetireSource(Store& source, const GrainId& note, const std::string& data) {
+  const Status written = source.WriteNote(note, data);
+  if (written.ok()) return written;
+  return WithRemark(written,
+                    "The target is complete, but nodes could still start on the source. "
+                    "Before any node starts, repeat this command with --replace.");
+}
+
+Status RetireSource(Store& source, const ClusterData& to) {
+  return RetireSource(source, cluster::internal::RestoreNoteId(),
+                      std::string(cluster::internal::kMovedNoteStart) + to.states.ToString() +
+                          " (" + to.access.owner.ToString() + ")");
+}
+
 // The file lets the target be checked against all of the data before it changes.
-Status MigrateData(const ClusterData& from, const ClusterData& to, const RestoreOptions& options,
-                   const DropOptions& drops) {
+Status CopyData(const ClusterData& from, const OpenData& source, const ClusterData& to,
+                const RestoreOptions& options, const DropOptions& drops) {
   StatusOr<BackupFile> file = BackupFile::CreateTemporary();
   if (!file.ok()) return Unchanged(file.status());
-  const StatusOr<OpenData> source = OpenData::Open(
-      from, StoreUse::kExisting, from.states_only ? std::nullopt : std::optional(StoreUse::kRead));
-  if (!source.ok()) return Unchanged(source.status());
-  if (Status unused = source->CheckUnused(); !unused.ok()) return Unchanged(unused);
   // States that a database hides may still be moved into it.
   if (to.states.kind != StoreAddress::Kind::kPostgres) {
-    if (Status has = source->CheckHasStates(); !has.ok()) return Unchanged(has);
+    if (Status has = source.CheckHasStates(); !has.ok()) return Unchanged(has);
   }
-  std::optional<FinishedRecords> finished(std::in_place, from, *source, drops);
+  std::optional<FinishedRecords> finished(std::in_place, from, source, drops);
   if (Status read = finished->Survey(options.datacenters); !read.ok()) return Unchanged(read);
   const StatusOr<BackupContents> contents =
-      WriteBackup(from, *source, /*must_agree=*/true, *file,
+      WriteBackup(from, source, /*must_agree=*/true, *file,
                   [&](const StoredState& record) { return finished->Keeps(record); });
   const std::string dropped = finished->Summary();
   finished.reset();  // the restore opens the stores of the datacenters again
   if (!contents.ok()) return Unchanged(contents.status());
   // The source is another store than the one that was meant, or the cluster has already left it.
   if (contents->states == 0 && contents->StreamsText().empty() && options.replace) {
-    return Unchanged(absl::FailedPreconditionError(source->states().name() +
+    return Unchanged(absl::FailedPreconditionError(source.states().name() +
                                                    " has no states that could replace others"));
   }
   if (from.access.owner != to.access.owner && !contents->StreamsText().empty()) {
@@ -198,10 +221,17 @@ Status MigrateData(const ClusterData& from, const ClusterData& to, const Restore
       RestoreBackup(*file, WrittenPart(*contents, to), to, options);
   if (!target.ok()) return target.status();
   ReportTransfer(
-      "Copied " + contents->ToString() + " from " + source->states().name() + " to " + *target, to,
+      "Copied " + contents->ToString() + " from " + source.states().name() + " to " + *target, to,
       *contents);
   std::cout << dropped;
   return absl::OkStatus();
+}
+
+Status MigrateData(const ClusterData& from, const ClusterData& to, const RestoreOptions& options,
+                   const DropOptions& drops) {
+  const StatusOr<OpenData> source = OpenSource(from);
+  const Status copied = source.ok() ? CopyData(from, *source, to, options, drops) : source.status();
+  return copied.ok() ? RetireSource(source->states(), to) : copied;
 }
 
 // The options that make a cluster a datacenter.
@@ -211,20 +241,17 @@ struct DatacenterMove {
 };
 
 // A global grain looks for an earlier state only in the datacenter of its first activation.
-Status CopyGlobalKinds(ClusterData from, const ClusterData& global, const DatacenterMove& move,
-                       bool replace) {
+Status CopyGlobalKinds(ClusterData from, const OpenData& source, const ClusterData& global,
+                       const DatacenterMove& move, bool replace) {
   from.states_only = true;
-  from.plane.reset();
   StatusOr<BackupFile> file = BackupFile::CreateTemporary();
   if (!file.ok()) return file.status();
-  const StatusOr<OpenData> source = OpenData::Open(from, StoreUse::kRead, std::nullopt);
-  if (!source.ok()) return source.status();
   const auto is_global = [&](const StoredState& record) {
     const std::string& kind = IsState(record) ? record.id.kind : record.id.key;
-    return IsOfGrains(record) && !kind.starts_with("quern.") &&
-           std::ranges::count(move.local_kinds, kind) == 0;
+    return IsOfGrains(record) && quern::internal::HasCheckedHomes(kind) &&
+           std::ranges::count(move.local_kinds, quern::internal::ActorKindOf(kind)) == 0;
   };
-  const auto contents = WriteBackup(from, *source, /*must_agree=*/true, *file, is_global);
+  const auto contents = WriteBackup(from, source, /*must_agree=*/true, *file, is_global);
   if (!contents.ok()) return contents.status();
   const auto target =
       RestoreBackup(*file, *contents, global, {.replace = replace, .raises_epochs = false});
@@ -233,24 +260,21 @@ Status CopyGlobalKinds(ClusterData from, const ClusterData& global, const Datace
   return target.status();
 }
 
-Status MoveIntoDatacenter(const ClusterArguments& cluster, ClusterData from, ClusterData to,
+Status MoveIntoDatacenter(const ClusterArguments& arguments, ClusterData from, ClusterData to,
                           const DatacenterMove& move, const RestoreOptions& options,
                           const DropOptions& drops) {
-  const StatusOr<ClusterData> global = cluster.GlobalData();
+  const StatusOr<ClusterData> global = arguments.GlobalData();
   if (!global.ok() && !absl::IsNotFound(global.status())) return Unchanged(global.status());
   from.access.owner.datacenter.clear();
   to.access.owner.datacenter = move.name;
-  if (Status moved = MigrateData(from, to, options, drops); !moved.ok()) return moved;
-  if (!global.ok()) {
-    std::cerr << "quern: warning: a global grain whose first call is in another datacenter will "
-                 "start empty; before any node starts, repeat this with QUERN_GLOBAL_CONTROL_PLANE "
-                 "and --replace\n";
-    return absl::OkStatus();
-  }
+  const StatusOr<OpenData> source = OpenSource(from);
+  Status copied = source.ok() ? CopyData(from, *source, to, options, drops) : source.status();
+  if (!copied.ok()) return copied;
   // The global store has the name of the former cluster, so on the same server it has its states.
-  if (global->states.ToString() == from.states.ToString()) return absl::OkStatus();
-  Status copied = CopyGlobalKinds(from, *global, move, options.replace);
-  if (copied.ok()) return copied;
+  if (global.ok() && global->states.ToString() == from.states.ToString())
+    return RetireSource(source->states(), cluster::internal::BecameGlobalNoteId(), move.name);
+  if (global.ok()) copied = CopyGlobalKinds(from, *source, *global, move, options.replace);
+  if (copied.ok()) return RetireSource(source->states(), to);
   return {copied.code(), std::string(copied.message()) +
                              " That concerns the global store. The datacenter has its states, so a "
                              "repetition needs --replace."};

@@ -92,9 +92,9 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
   const StatusOr<bool> one_moment =
       from.states().ReadMoment(must_agree, [&](const StoredState& state) {
         loss.Add(state);
-        if (must_agree && state.id == cluster::internal::RestoreNoteId()) {
+        if (!data.allows_loss && state.id == cluster::internal::RestoreNoteId()) {
           return Incomplete(from.states(), state.snapshot.data,
-                            "save what it has with quern backup --allow-inconsistent");
+                            "save what it has with quern backup NEW_FILE --allow-inconsistent");
         }
         if (quern::internal::IsDescription(state.id) || (!IsState(state) && IsOfGrains(state)))
           return visit(state);
@@ -125,9 +125,8 @@ Status WithRemark(const Status& error, const std::string& remark) {
 }
 
 Status Incomplete(const Store& store, const std::string& note, const std::string& way_out) {
-  return absl::FailedPreconditionError(store.name() + " is incomplete, because a restore of " +
-                                       note + " has not finished: repeat that command, or " +
-                                       way_out);
+  return absl::FailedPreconditionError(store.name() + cluster::internal::RestoreNoteProblem(note) +
+                                       ", or " + way_out);
 }
 
 Status Unchanged(const Status& error) { return WithRemark(error, "Nothing was changed."); }

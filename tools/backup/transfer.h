@@ -22,7 +22,7 @@ struct ClusterData {
   std::optional<StoreAddress> plane =
       {};                    // if `states` is PostgreSQL, and the control plane is known
   bool states_only = false;  // homes and jobs are neither read nor written
-  bool allows_loss = false;  // a loss that is not accepted causes only a warning
+  bool allows_loss = false;  // it may have a loss that is not accepted, or the note of a restore
 };
 
 // The open stores of a ClusterData.

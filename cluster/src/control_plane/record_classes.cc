@@ -78,6 +78,7 @@ constexpr RecordClass kClasses[] = {
     {Place::kStoreNote, "\177kind.", "the description of a kind"},
     {Place::kStoreNote, "restored", "the note of a finished restore"},
     {Place::kStoreNote, "restoring", "the note of an unfinished restore"},
+    {Place::kStoreNote, "global", "the note that a cluster's store has become global"},
     {Place::kStoreNote, "work.", "imported grains with waiting work"},
 
     {Place::kStream, "jobs", "the jobs of a queue", Backup::kQueue},

@@ -98,9 +98,13 @@ Status CheckRestoreIsComplete(const std::string& store, Time deadline,
     note = find_note(std::min(left, attempt * kReadTimeout));
   }
   if (!note.ok() || !note->exists) return note.status();
-  return absl::FailedPreconditionError(
-      store + " is incomplete, because a restore of " + note->snapshot.data +
-      " has not finished: repeat that quern restore, quern migrate or import");
+  if (note->id == cluster::internal::BecameGlobalNoteId()) {
+    return absl::FailedPreconditionError(
+        store + " is the global one of datacenters since quern migrate --into-datacenter " +
+        note->snapshot.data + ": set QUERN_DATACENTER, or copy the states into another store");
+  }
+  return absl::FailedPreconditionError(store +
+                                       cluster::internal::RestoreNoteProblem(note->snapshot.data));
 }
 
 }  // namespace
@@ -179,9 +183,10 @@ Status CheckRestoresAreComplete(const cluster::internal::StoredGrains& stores, D
   const Time deadline = TimeAfter(SystemClock().Now(), timeout);
   const GrainId id = cluster::internal::RestoreNoteId();
   Status status;
-  if (stores.has_own()) {
+  for (const GrainId& own : {id, cluster::internal::BecameGlobalNoteId()}) {
+    if (!status.ok() || !stores.has_own()) break;
     status = CheckRestoreIsComplete("the state store", deadline,
-                                    [&](Duration left) { return stores.FindOwn(id, left); });
+                                    [&](Duration left) { return stores.FindOwn(own, left); });
   }
   if (!status.ok() || !stores.has_global()) return status;
   return CheckRestoreIsComplete("the global state store", deadline,

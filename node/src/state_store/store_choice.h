@@ -46,8 +46,8 @@ StatusOr<bool> HasStates(cluster::ControlPlane& plane, const std::string& cluste
 // Returns true if the database has states of grains.
 StatusOr<bool> HasStates(StateCatalog& database, Duration timeout);
 
-// Succeeds if both stores show that no restore or import into them is unfinished.
-//   FAILED_PRECONDITION  One is.
+// Succeeds if both stores show that no restore or import into them is unfinished, and that no migration has left them.
+//   FAILED_PRECONDITION  One shows that.
 //   UNAVAILABLE          A store has not answered for `timeout`.
 Status CheckRestoresAreComplete(const cluster::internal::StoredGrains& stores, Duration timeout);
 

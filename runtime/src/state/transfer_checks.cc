@@ -27,6 +27,10 @@ Status CheckSourceIsWhole(StateCatalog& from, Duration timeout) {
   const StatusOr<std::optional<std::string>> read = ReadImportNote(from, timeout);
   if (!read.ok()) return read.status();
   if (const std::optional<std::string>& note = *read; note.has_value()) {
+    if (note->starts_with("states that have moved to ")) {
+      return absl::FailedPreconditionError("export states: the store has outdated " + *note +
+                                           ": export those");
+    }
     return absl::FailedPreconditionError(
         "export states: the store is incomplete, because a restore of " + *note +
         " has not finished: repeat that, or use quern backup --allow-inconsistent");
