@@ -189,6 +189,7 @@ quern_cc_library(
     include/quern/runtime/internal/result_of.h
     include/quern/runtime/internal/reused_memory.h
     include/quern/runtime/internal/restarts.h
+    include/quern/runtime/internal/router_access.h
     include/quern/runtime/internal/routing.h
     include/quern/runtime/internal/named_kind.h
     include/quern/runtime/internal/returned_messages.h

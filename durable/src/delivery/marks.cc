@@ -9,9 +9,11 @@
 #include <absl/cleanup/cleanup.h>
 #include <absl/strings/str_cat.h>
 
+#include "delivery/consumer_check.h"
 #include "delivery/tickets.h"
 #include "quern/channel/schedule/limits.h"
 #include "quern/channel/schedule/schedule_tick.h"
+#include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/internal/utf8.h"
 #include "quern/runtime/system.h"
@@ -49,11 +51,22 @@ bool IsMarkOfWrongClock(uint64_t mark, uint64_t due) {
   return std::cmp_less_equal(due, latest.count()) && std::cmp_greater(mark, latest.count());
 }
 
+Status CheckCallerIsNotStateless() {
+  System* const system = internal::SystemOfCaller();
+  const auto grain = system != nullptr ? internal::OwnActivation::Get() : std::nullopt;
+  return grain.has_value() ? delivery::CheckIsNotStateless(*system, grain->id()) : Status();
+}
+
 }  // namespace
 
 Confirmation Marks::ApplyEncoded(const delivery::Parcel& parcel,
                                  const std::function<Status(std::string_view)>& handle) {
-  Confirmation confirmation = ApplyOwnStream(parcel, handle);
+  Confirmation confirmation;
+  if (const Status fit = CheckCallerIsNotStateless(); !fit.ok()) {
+    Refuse(fit, &confirmation);
+    return confirmation;
+  }
+  confirmation = ApplyOwnStream(parcel, handle);
   // A consumer need not save after a batch that has changed nothing.
   if (parcel.closes.empty() || confirmation.refusal_code != 0 || confirmation.duplicates != 0) {
     return confirmation;

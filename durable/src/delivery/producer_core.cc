@@ -5,9 +5,13 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "delivery/consumer_check.h"
 #include "delivery/producer_actor.h"
 #include "delivery/producer_queue.h"
 #include "delivery/retry.h"
+#include "quern/runtime/internal/grain_access.h"
+#include "quern/runtime/internal/router_access.h"
+#include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
 #include "wait/parker.h"
 
@@ -42,6 +46,15 @@ Status Validate(const ProducerOptions& options, const ConsumerLink& consumer) {
   }
   if (consumer.type.empty()) return wrong("park_after needs messages with a name (kQuernName)");
   return absl::OkStatus();
+}
+
+// A consumer that only another process knows refuses the batches instead.
+Status CheckConsumer(const ConsumerLink& consumer) {
+  const internal::Cell& cell = *consumer.ref.cell();
+  const std::optional<GrainId> grain = internal::GrainIdOf(cell);
+  System* const system = grain.has_value() ? internal::SystemOf(cell) : nullptr;
+  return system != nullptr ? CheckIsNotStateless(*system, *grain)
+                           : internal::CheckTakesBatches(cell);
 }
 
 // The handle of a producer: it appends to the queue, and waits by asking the actor.
@@ -85,6 +98,7 @@ class ProducerHandle final : public ProducerCore {
       return absl::InvalidArgumentError("redirect " + queue_->label() + ": the Ref is empty");
     }
     if (Status ended = queue_->ended(); !ended.ok()) return ended;
+    if (Status fit = CheckConsumer(consumer); !fit.ok()) return fit;
     actor_.Tell(std::move(consumer));
     return absl::OkStatus();
   }
@@ -152,6 +166,7 @@ StatusOr<std::unique_ptr<ProducerCore>> ProducerCore::Open(System& system, Consu
                                                            ProducerOptions options,
                                                            EncodedCallbacks callbacks) {
   if (Status valid = Validate(options, consumer); !valid.ok()) return valid;
+  if (Status fit = CheckConsumer(consumer); !fit.ok()) return Prefixed("open producer", fit);
   auto queue = std::make_shared<ProducerQueue>(std::move(options), consumer.path);
   auto actor = SpawnProducer(system, queue, std::move(consumer), std::move(callbacks));
   if (!actor.ok()) return Prefixed("open " + queue->label(), actor.status());

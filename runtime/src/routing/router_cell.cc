@@ -13,6 +13,7 @@
 #include "messaging/envelope_extra.h"
 #include "messaging/route_load.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/router_access.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/logger.h"
 #include "routing/first_answer.h"
@@ -23,7 +24,19 @@ namespace {
 
 uint64_t Hash(std::string_view text) { return XXH3_64bits(text.data(), text.size()); }
 
+bool IsReliableBatch(const Signature& signature) {
+  return signature.message_name.starts_with("quern::Batch<");
+}
+
 }  // namespace
+
+Status CheckTakesBatches(const Cell& cell) {
+  if (dynamic_cast<const RouterCell*>(&cell) == nullptr) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      cell.Path() +
+      " is a router, whose routees could each apply a repeated batch: send reliable messages to "
+      "one actor or grain, or use a WorkPool");
+}
 
 bool Routee::alive() const {
   return local != nullptr ? !local->closed() : watch == nullptr || !watch->ended();
@@ -86,6 +99,9 @@ RouterCell::RouterCell(CellServices& services, CellPtr<Cell> parent, std::string
       options_(options),
       type_(type),
       spawner_(std::move(spawner)),
+      lists_batches_(
+          std::any_of(type.entries, type.entries + type.count,
+                      [](const RouteEntry& entry) { return IsReliableBatch(*entry.signature); })),
       random_(services.random().Fork("router " + path_)) {
   services_.AddRef();
   absl::MutexLock lock(&mutex_);
@@ -256,6 +272,11 @@ TellResult RouterCell::Post(Envelope* envelope) {
   if (services_.stopped()) {
     DropEnvelope(envelope, services_.Refused(StopError(path_ + ": the system has stopped")));
     return TellResult::kStopped;
+  }
+  if (lists_batches_ && IsReliableBatch(*envelope->signature)) [[unlikely]] {
+    DeadLetterFor(*envelope, DeadLetterReason::kUnhandled, "a router takes no reliable batch");
+    DropEnvelope(envelope, CheckTakesBatches(*this));
+    return TellResult::kUnreachable;
   }
   Reading reading(*this);
   const Table& table = reading.table();

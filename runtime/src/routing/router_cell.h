@@ -129,6 +129,7 @@ class RouterCell final : public Cell {
   const RouterOptions options_;
   const RouteType& type_;
   const RouteeSpawner spawner_;
+  const bool lists_batches_;  // in its Api; other routers need not look for them
 
   std::atomic<uint64_t> next_{0};  // for kRoundRobin
   std::atomic<const Table*> table_{nullptr};

@@ -17,6 +17,7 @@
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/metrics.h"
+#include "quern/runtime/router.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/step_system.h"
 
@@ -163,6 +164,40 @@ TEST_F(ReliableProducerTest, DeliversInOrderAndConfirmsWithFewWrites) {
   EXPECT_EQ(Logged(), UpTo(5000));
   EXPECT_EQ(confirmed_, 5000);
   EXPECT_LT(store_.saves, 30);
+}
+
+TEST_F(ReliableProducerTest, ARouterIsRefusedAsAConsumer) {
+  const Ref<LogApi> router = system_.SpawnRouter<LogActor>("pool", {.size = 1}).value();
+  const auto refused = StatusIs(Code::kFailedPrecondition, HasSubstr("is a router"));
+
+  EXPECT_THAT(Producer::Open(system_, router).status(), refused);
+  EXPECT_THAT(Open(log_).Redirect(router), refused);
+  // This is how the batch of another process arrives.
+  const Batch<int> batch{{.stream = 1, .first = 1, .messages = {""}}};
+  EXPECT_THAT(router.Ask(batch).status(), refused);
+  EXPECT_THAT(router.Ask(Read{}).value(), ElementsAre());
+}
+
+struct TallyApi : Protocol<Confirmation(Batch<int>)> {
+  static constexpr std::string_view kKind = "tally";
+};
+struct StatelessTally : Grain<TallyApi> {
+  Confirmation On(const Batch<int>& batch) {
+    return marks.Apply(batch, [](int) { ADD_FAILURE() << "the batch was applied"; });
+  }
+  Marks marks;
+};
+
+TEST_F(ReliableProducerTest, AStatelessGrainIsRefusedAsAConsumer) {
+  const Ref<TallyApi> tally = system_.Grain<TallyApi>("a");
+  const Producer unaware = Producer::Open(system_, tally).value();
+  ASSERT_THAT(system_.Host<StatelessTally>({.stateless_workers = 2}), IsOk());
+
+  SendAll(unaware, {1});
+
+  EXPECT_THAT(unaware.Flush(1min), StatusIs(Code::kDeadlineExceeded, HasSubstr("stateless")));
+  EXPECT_THAT(Producer::Open(system_, tally).status(),
+              StatusIs(Code::kFailedPrecondition, HasSubstr("stateless")));
 }
 
 TEST_F(ReliableProducerTest, AnIdleProducerDoesNothing) {

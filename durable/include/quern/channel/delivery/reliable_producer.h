@@ -65,6 +65,7 @@ class ReliableProducer {
   //   DATA_LOSS            The stored queue is corrupt.
   //   FAILED_PRECONDITION  A newer version has written the queue, or it holds messages of another type or
   //                        for another grain. To move them, open it with that grain and Redirect().
+  //                        Or the consumer is a router or a stateless grain.
   static StatusOr<ReliableProducer> Open(System& system, Consumer consumer,
                                          ProducerOptions options = {}, Callbacks callbacks = {}) {
     delivery::EncodedCallbacks encoded{std::move(callbacks.on_confirmed), nullptr};
@@ -125,7 +126,7 @@ class ReliableProducer {
   // Sends the unconfirmed and all further messages to another consumer, such as the successor of an
   // actor that has stopped. The former one may have applied some of them. Never suspends.
   //   INVALID_ARGUMENT     The Ref is empty.
-  //   FAILED_PRECONDITION  The producer has ended.
+  //   FAILED_PRECONDITION  The producer has ended, or the consumer is a router or a stateless grain.
   Status Redirect(Consumer consumer) const { return core_->Redirect(LinkTo(std::move(consumer))); }
 
   ProducerStats stats() const { return core_->stats(); }
