@@ -346,7 +346,8 @@ class Bank {
   }
 
   std::string Read(int count) {
-    const quern::SubscriptionOptions options{.replay = quern::Replay::FromStart(), .name = "audit"};
+    const quern::SubscriptionOptions options{
+        .replay = quern::Replay::FromStart(), .name = "audit", .local = true};
     const auto rates = system_.topics().Subscribe<std::string>("rates.eu", options).value();
     std::string sequences;
     while (count-- > 0)

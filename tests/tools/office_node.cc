@@ -115,7 +115,8 @@ class Office {
     if (command == "publish")
       return system_.topics().Publish(name, Line{1}, {.durable = true}).status();
     if (command == "follow")
-      return system_.topics().Subscribe<Line>(name, clerk_, {.name = name, .park_after = 0s});
+      return system_.topics().Subscribe<Line>(name, clerk_,
+                                              {.name = name, .park_after = 0s, .local = true});
     if (command == "remind") return quern::SetSchedule(clerk_, name, quern::When::After(1h));
     if (command == "held") return guards_.at(name).status();
     if (command == "lock") return Lock(name);

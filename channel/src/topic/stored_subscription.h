@@ -55,7 +55,8 @@ inline SubscriptionOptions StoredOptions::Unpack() const {
                               .when_full = when_full,
                               .name = name,
                               .tries = tries,
-                              .park_after = Duration(park_after)};
+                              .park_after = Duration(park_after),
+                              .local = true};  // Subscribe() has checked that before it was stored
   if (!replays) return options;
   options.replay = Replay::FromSequence(replay_sequence);
   if (replay_time.has_value()) options.replay->time = WallTime(Duration(*replay_time));

@@ -202,6 +202,7 @@ SystemTopics::~SystemTopics() = default;
 
 Status SystemTopics::Add(std::string_view pattern, const topic::SubscriberType& type,
                          const Target& target, const SubscriptionOptions& options) {
+  if (Status valid = CheckScope(pattern, options); !valid.ok()) return valid;
   const auto& kinds = system_.Service<topic::SubscriptionKinds>();
   if (target && kinds.Stores(*target, type)) return kinds.Add(*target, pattern, type, options);
   return Listen(pattern, *type.values, target, options, type.delivered_name(),

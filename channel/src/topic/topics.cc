@@ -1,6 +1,7 @@
 #include "quern/channel/topics.h"
 
 #include <algorithm>
+#include <atomic>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
@@ -77,6 +78,7 @@ struct Topics::State {
   const std::unique_ptr<Logger> own_logger;
   Logger& logger;
   const std::shared_ptr<topic::Broker> broker;
+  std::atomic<bool> in_datacenter{false};
   absl::Mutex mutex;
   std::shared_ptr<gossip::ExtensionLink> link ABSL_GUARDED_BY(mutex);
   uint64_t attachment ABSL_GUARDED_BY(mutex) = 0;
@@ -118,6 +120,18 @@ std::unique_ptr<internal::TopicBridge> Topics::OpenBridge(internal::BridgeHost h
 void Topics::SetNameClaims(topic::ClaimName claim) {
   const absl::MutexLock lock(&state_->mutex);
   state_->claim_name = std::move(claim);
+}
+
+void Topics::NoteDatacenter() { state_->in_datacenter = true; }
+
+Status Topics::CheckScope(std::string_view pattern, const SubscriptionOptions& options) const {
+  if (options.local || !topic::IsDurable(options) || !state_->in_datacenter)
+    return absl::OkStatus();
+  return durable::Explain(
+      absl::FailedPreconditionError(
+          "this node belongs to a datacenter, whose log lacks the messages of the others: set "
+          "SubscriptionOptions::local, and subscribe in each datacenter that publishes"),
+      "topic", pattern);
 }
 
 Status Topics::SetDurableStore(std::shared_ptr<DurableStore> store, LogSpec log) {
@@ -183,6 +197,7 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
                   "park_after is for the durable subscription of an actor or grain; it must not be "
                   "negative, and excludes tries");
   }
+  if (Status valid = CheckScope(pattern, options); !valid.ok()) return valid;
   if (!options.name.empty()) listener = options.name;
   channel::ReceiveHandle handle;
   auto subscription = std::make_unique<topic::Subscription>(

@@ -335,6 +335,22 @@ TEST_F(StandingWorkTest, TheSubscriptionOfAGlobalGrainFailsOverWithItsHome) {
   EXPECT_THAT(prices(), ElementsAre(1, 2));
 }
 
+TEST_F(StandingWorkTest, ADurableSubscriptionInADatacenterMustDeclareItselfLocal) {
+  carts_.placement.scope = GrainScope::kDatacenter;
+  Start({.nodes = 1, .datacenters = {"west", "east"}});
+  SystemTopics& topics = cluster_->system(0).topics();
+  scene_.options.name = "audit";
+
+  EXPECT_TRUE(absl::IsFailedPrecondition(cart().Ask(Follow{})));
+  EXPECT_TRUE(absl::IsFailedPrecondition(
+      topics.Subscribe<Price>("prices", {.replay = Replay::FromNow()}).status()));
+
+  scene_.options.local = true;
+  ASSERT_EQ(cart().Ask(Follow{}), Status());
+  Publish(0, 1);
+  EXPECT_THAT(prices(), ElementsAre(1));
+}
+
 // ---- Names of durable subscriptions
 
 class StandbyTest : public StandingWorkTest {

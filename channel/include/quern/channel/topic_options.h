@@ -51,6 +51,9 @@ struct SubscriptionOptions {
   // In place of `tries`: a message on which the handler has failed for this long is parked in the
   // system's durable store, and later ones overtake it (docs/operate/parked.md).
   Duration park_after = Duration::max();
+  // Each datacenter has its own log. On a node of one, a durable subscription is refused unless this
+  // declares that it wants only the messages that are published there.
+  bool local = false;
 };
 
 struct PublishOptions {

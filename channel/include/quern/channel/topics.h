@@ -75,6 +75,9 @@ class Topics {
   // For the node of a cluster: later subscriptions with a name read only while they hold its claim.
   void SetNameClaims(topic::ClaimName claim);
 
+  // For the node of a datacenter: later durable subscriptions need SubscriptionOptions::local.
+  void NoteDatacenter();
+
   // Sets the store of durable messages. All hubs of a cluster should name the same log. Never waits.
   //   INVALID_ARGUMENT     The store is null, or the log's name or limits are invalid.
   //   FAILED_PRECONDITION  A store has been used already.
@@ -109,7 +112,8 @@ class Topics {
   //   INVALID_ARGUMENT     The pattern or an option is invalid, or a known subscription to exactly
   //                        this topic has another type. The message names both.
   //   RESOURCE_EXHAUSTED   The hub has too many subscriptions.
-  //   FAILED_PRECONDITION  It is durable, and the hub has no store.
+  //   FAILED_PRECONDITION  It is durable, and the hub has no store, or is in a datacenter and `local`
+  //                        is not set.
   //   ALREADY_EXISTS       A subscription of this name is open in this hub.
   template <channel::CanTravel T>
   StatusOr<Subscriber<T>> Subscribe(std::string_view pattern,
@@ -155,6 +159,9 @@ class Topics {
                                         const SubscriptionOptions& options, std::string listener,
                                         std::function<void()>* count_loss = nullptr,
                                         bool resumes = false);
+
+  // Refuses a durable subscription that would miss the messages of other datacenters unawares.
+  Status CheckScope(std::string_view pattern, const SubscriptionOptions& options) const;
 
   // Stores the time at which a durable message first fails on a subscriber, and returns how long ago
   // that was. Waits, and fails as DurableStore does.
