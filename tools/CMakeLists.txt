@@ -94,6 +94,7 @@ quern_cc_library(
     operate/datacenters.cc
     operate/diagnosis.cc
     operate/down.cc
+    operate/drop_subscription.cc
     operate/end_grain.cc
     operate/erase.cc
     operate/lists.cc

@@ -32,6 +32,7 @@ int RunDeploy(std::vector<std::string> arguments);
 int RunDescribe(std::vector<std::string> arguments);
 int RunDown(std::vector<std::string> arguments);
 int RunDrain(std::vector<std::string> arguments);
+int RunDropSubscription(std::vector<std::string> arguments);
 int RunEnd(std::vector<std::string> arguments);
 int RunErase(std::vector<std::string> arguments);
 int RunExplain(std::vector<std::string> arguments);

@@ -40,6 +40,7 @@ constexpr Command kCommands[] = {
     {"stack", "shows the stacks of handlers", RunStack},
     {"dead-letters", "shows messages that were not delivered", RunDeadLetters},
     {"parked", "lists, replays and discards messages that kept failing", RunParked},
+    {"drop-subscription", "gives up the unread messages of a subscription", RunDropSubscription},
     {"timeline", "shows recent events", RunTimeline},
     {"config", "shows the settings of a node, or checks a file", RunConfig},
     {"describe", "shows the messages of a kind or an actor", RunDescribe},
@@ -93,7 +94,7 @@ int Help() {
             << "\nUsage: quern COMMAND [options]\n\nCommands\n";
   for (const Command& command : kCommands) {
     std::string lead = "  " + std::string(command.name);
-    lead.resize(16, ' ');
+    lead.resize(21, ' ');
     std::cout << Paragraph(lead, command.help, columns);
   }
   std::cout << "\n"

@@ -1,4 +1,4 @@
-"""The commands of `quern` that repair a cluster: parked, add-layouts and down.
+"""The commands of `quern` that repair a cluster: parked, drop-subscription, add-layouts and down.
 
 repairs_test.py PROGRAM NODE_PROGRAM
 """
@@ -59,7 +59,7 @@ class ParkedTest(CommandTest):
 
 
 class TopicLogTest(CommandTest):
-    def test_check_names_the_subscriptions_that_lag_by_the_whole_log(self) -> None:
+    def test_check_names_the_subscriptions_that_lag_by_the_whole_log_until_they_are_dropped(self) -> None:
         with contextlib.closing(Cluster()) as cluster:
             cluster.start("a", ZOO_FULL_LOG="yes")
 
@@ -70,6 +70,12 @@ class TopicLogTest(CommandTest):
             until("both problems", lambda: {"topic_log_full", "subscription_overtaken"} <= set(problems()))
             self.assertIn('"slow"', problems()["topic_log_full"])
             self.assertIn('"gone"', problems()["subscription_overtaken"])
+
+            self.variables = {"QUERN_CLUSTER": cluster.name}
+            for name in ("slow", "gone"):
+                self.assertIn(f"Dropped the subscription {name}", self.quern("drop-subscription", name).stdout)
+            self.assertIn("has no position", self.quern("drop-subscription", "slow", code=3).stderr)
+            until("the end of both", lambda: not {"topic_log_full", "subscription_overtaken"} & set(problems()))
 
 
 class AddLayoutsTest(CommandTest):

@@ -7,6 +7,7 @@ set(method_srcs
     src/methods/call_list.cc
     src/methods/datacenters.cc
     src/methods/down.cc
+    src/methods/drop_subscription.cc
     src/methods/durable_problems.cc
     src/methods/erase.cc
     src/methods/handlers.cc

@@ -95,6 +95,7 @@ std::span<const Method* const> Methods() {
                                           &kAddLayouts,
                                           &kReplayParked,
                                           &kDiscardParked,
+                                          &kDropSubscription,
                                           &kDown,
                                           &kErase};
   return kMethods;

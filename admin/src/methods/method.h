@@ -121,7 +121,7 @@ extern const Method kExplain, kDescribe, kAsk, kTell, kBench;
 extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain, kEndGrain, kDown;
 extern const Method kDatacenters, kDrainDatacenter, kLabelDatacenter;
 extern const Method kAcceptLoss, kAddLayouts, kErase, kStoredState;
-extern const Method kParked, kReplayParked, kDiscardParked, kWorkflows;
+extern const Method kParked, kReplayParked, kDiscardParked, kDropSubscription, kWorkflows;
 
 }  // namespace quern::admin
 

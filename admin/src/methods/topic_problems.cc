@@ -12,7 +12,7 @@ namespace quern::admin {
 // The texts name no node, so that the reports of all nodes become one problem.
 void AddTopicProblems(LocalNode& node, v1::OverviewResponse& overview) {
   const auto add = [&](v1::Problem::Severity severity, const char* id, const std::string& name,
-                       const char* what, const char* advice) {
+                       const char* what, const std::string& advice) {
     const std::string& datacenter = node.facts.datacenter;
     v1::Problem& problem = *overview.add_problems();
     problem.set_severity(severity);
@@ -25,7 +25,8 @@ void AddTopicProblems(LocalNode& node, v1::OverviewResponse& overview) {
   if (!stats.log_held_by.empty()) {
     add(v1::Problem::CRITICAL, "topic_log_full", stats.log_held_by,
         " has not read the oldest messages of the full log, so durable publishes fail",
-        "Start or correct the subscriber, or raise max_msgs of the log's stream.");
+        "Start or correct the subscriber, raise max_msgs of the log's stream, or run: " +
+            durable::DropCommand(stats.log_held_by));
   }
   for (const std::string& name : stats.overtaken) {
     add(v1::Problem::WARNING, "subscription_overtaken", name,

@@ -4,7 +4,6 @@
 
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_cat.h>
-#include <absl/time/time.h>
 
 namespace quern::durable {
 namespace {
@@ -109,12 +108,15 @@ const LogPosition* SlowestProtected(const StoreListing& listing, const LogSpec& 
   return slowest;
 }
 
-Status HeldBy(std::string_view subscriber, const LogSpec& log) {
+std::string DropCommand(std::string_view subscriber) {
+  return "quern drop-subscription " + Quote(subscriber);
+}
+
+Status HeldBy(std::string_view subscriber) {
   return absl::ResourceExhaustedError(absl::StrCat(
       "it is full, and its oldest messages are unread by the subscription ", Quote(subscriber),
-      "; let that read on, drop it, or raise the limit of the log. A closed name holds the log "
-      "for ",
-      absl::FormatDuration(absl::FromChrono(log.protect_names_for))));
+      "; let that read on, raise the limit of the log, or give those messages up with: ",
+      DropCommand(subscriber)));
 }
 
 }  // namespace quern::durable

@@ -34,7 +34,7 @@ class MemoryLog {
       const StoreListing listing = List({log, clock_.WallNow() - log.protect_names_for});
       const LogPosition* const slowest = SlowestProtected(listing, log, clock_.WallNow());
       if (records_.size() >= spec_.records_max && slowest != nullptr && slowest->unread <= first_) {
-        return Explain(HeldBy(slowest->subscriber, log), "durable log", log.name);
+        return Explain(HeldBy(slowest->subscriber), "durable log", log.name);
       }
     }
     const uint64_t sequence = end();

@@ -30,7 +30,7 @@ StatusOr<Duration> LogGuard::Enter(Duration timeout) {
     const absl::MutexLock lock(&mutex_);
     if (!HasRoom() && !findings_.holder.empty() && now < findings_.held_until) {
       if (waited >= timeout) {
-        return durable::Explain(durable::HeldBy(findings_.holder, log_), "durable log", log_.name);
+        return durable::Explain(durable::HeldBy(findings_.holder), "durable log", log_.name);
       }
     } else if (waited >= timeout / 2) {
       ++writing_;
@@ -117,8 +117,8 @@ void LogGuard::OnListed(const StatusOr<StoreListing>& listing, WallTime now) {
 LogGuard::Findings LogGuard::Evaluate(const StoreListing& listing, WallTime now, Time began) const {
   Findings findings;
   for (const LogPosition& position : listing.positions) {
-    if (!durable::IsProtected(position, log_, now) && position.next < listing.first &&
-        (now - position.saved_at) / 2 < log_.retention &&
+    if (position.next != 0 && !durable::IsProtected(position, log_, now) &&
+        position.next < listing.first && (now - position.saved_at) / 2 < log_.retention &&
         findings.overtaken.size() < topic_limits::kListedMax) {
       findings.overtaken.push_back(position.subscriber);
     }

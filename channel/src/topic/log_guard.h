@@ -34,7 +34,7 @@ class LogGuard : public std::enable_shared_from_this<LogGuard> {
   StatusOr<Duration> Enter(Duration timeout);
   void Leave(const StatusOr<DurableWrite>& written);
 
-  // Makes the next publish wait for a survey, because a name may have begun anywhere.
+  // Makes the next publish wait for a survey, because a name has been dropped, or may have begun anywhere.
   void NoteSubscription();
 
   // Adds the findings of the last survey, and starts the next one if it is due. Never waits.

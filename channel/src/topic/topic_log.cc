@@ -55,13 +55,7 @@ StatusOr<DurableWrite> TopicLog::Append(const Publication& publication,
 
 Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
                            const SubscriptionOptions& options, ClaimName claim_name, bool resumes) {
-  // A predecessor that was just closed saves its last position first.
-  if (const auto before = Named(options.name)) {
-    // The subscription of an actor ends a moment after Unsubscribe(), or after the actor's stop.
-    tasks_.AwaitEnd(*before, topic_limits::kNameReleaseTimeout);
-    if (!before->subscription().ended()) return NameTaken(options.name);
-    tasks_.AwaitEnd(*before, 2 * kCallTimeout);
-  }
+  if (!AwaitRelease(options.name)) return NameTaken(options.name);
   const StatusOr<LogReader::Start> start = FindStart(options, subscription->interest().pattern);
   if (!start.ok()) return start.status();
   if (!options.name.empty()) guard_->NoteSubscription();
@@ -76,6 +70,46 @@ Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
         absl::StrCat("the hub has ", limit, " durable subscriptions, the maximum"));
   }
   return tasks_.Add(reader);
+}
+
+// The subscription of an actor ends a moment after Unsubscribe(), or after the actor's stop. A reader
+// that was just closed saves its last position first.
+bool TopicLog::AwaitRelease(const std::string& name) {
+  const auto before = Named(name);
+  if (before == nullptr) return true;
+  tasks_.AwaitEnd(*before, topic_limits::kNameReleaseTimeout);
+  if (before->subscription().ended()) tasks_.AwaitEnd(*before, 2 * kCallTimeout);
+  return before->finished();
+}
+
+// The position 0 stands for none. The claim shows that no other node reads, which would save it again.
+Status TopicLog::Drop(const std::string& name, const ClaimName& claim_name) {
+  const auto saved = tasks_.Call<StatusOr<uint64_t>>([&](DurableStore& store, auto done) {
+    store.LoadPosition(log_, name, kCallTimeout, std::move(done));
+  });
+  if (!saved.ok()) return saved.status();
+  const std::string title = "the subscription " + durable::Quote(name);
+  if (*saved == 0) return absl::NotFoundError(title + " has no position in this log");
+  bool is_free = AwaitRelease(name);
+  std::unique_ptr<NameClaim> claim;
+  if (is_free && claim_name != nullptr) {
+    const auto changes = std::make_shared<channel::EventCount>();  // a wake may follow this call
+    claim = claim_name(name, [changes] { changes->NotifyAll(); });
+    const channel::WaitEnd end =
+        changes->Await(context_, context_.DeadlineAfter(topic_limits::kNameReleaseTimeout),
+                       [&] { return claim->phase() == NameClaim::Phase::kHeld; });
+    if (end == channel::WaitEnd::kCancelled) return channel::CancelledWait();
+    is_free = end == channel::WaitEnd::kWoken;
+  }
+  if (!is_free) {
+    return absl::FailedPreconditionError(
+        title + " is open, or its lock cannot be taken now: end its subscribers, and try again");
+  }
+  const auto dropped = tasks_.Call<Status>([&](DurableStore& store, auto done) {
+    store.SavePosition(log_, name, 0, kCallTimeout, std::move(done));
+  });
+  guard_->NoteSubscription();
+  return dropped;
 }
 
 // Unless the subscriber has asked for it, a position beyond the end is of a log that was lost.

@@ -22,6 +22,7 @@ class TopicLog {
  public:
   TopicLog(std::shared_ptr<DurableStore> store, LogSpec log, const channel::WaitContext& context)
       : log_(std::move(log)),
+        context_(context),
         tasks_(std::move(store), context),
         guard_(std::make_shared<LogGuard>(tasks_.link(), log_, context)) {}
 
@@ -29,6 +30,7 @@ class TopicLog {
   StatusOr<DurableWrite> Append(const Publication& publication, const PublishOptions& options);
   Status Subscribe(std::unique_ptr<Subscription> subscription, const SubscriptionOptions& options,
                    ClaimName claim_name, bool resumes);
+  Status Drop(const std::string& name, const ClaimName& claim_name);
   StatusOr<Duration> NoteFailure(const std::string& subscriber, uint64_t sequence);
   void Stop() { tasks_.Stop(); }
 
@@ -38,12 +40,15 @@ class TopicLog {
   std::vector<std::shared_ptr<LogReader>> Readers();
   // Returns the reader with this name that has not finished, or null.
   std::shared_ptr<LogReader> Named(const std::string& name);
+  // Returns false if this hub still has a reader with this name after a wait.
+  bool AwaitRelease(const std::string& name);
   StatusOr<uint64_t> Resume(uint64_t saved, const SubscriptionOptions& options);
   bool IsFuture(WallTime time);
   StatusOr<LogReader::Start> FindStart(const SubscriptionOptions& options,
                                        const std::string& pattern);
 
   const LogSpec log_;
+  const channel::WaitContext context_;
   durable::StoreTasks tasks_;
   const std::shared_ptr<LogGuard> guard_;
   absl::Mutex adding_;  // makes the check of a name and the addition of its reader one step

@@ -223,6 +223,12 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
   return handle;
 }
 
+Status Topics::DropSubscription(const std::string& name) {
+  const StatusOr<topic::TopicLog*> log = state_->UseLog(name);
+  if (!log.ok()) return log.status();
+  return (*log)->Drop(name, state_->ClaimOf({.name = name}));
+}
+
 StatusOr<Duration> Topics::NoteFailure(const std::string& subscriber, uint64_t sequence) {
   const StatusOr<topic::TopicLog*> log = state_->UseLog(subscriber);
   if (!log.ok()) return log.status();

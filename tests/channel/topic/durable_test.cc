@@ -448,6 +448,23 @@ TEST_F(DurableTopicTest, ASubscriberThatTheRetentionOvertakesIsTold) {
   EXPECT_THAT(Drain(late), ElementsAre("t=d (lost 3)", "t=e (lost 3)"));
 }
 
+TEST_F(DurableTopicTest, ADroppedNameNoLongerBlocksPublishers) {
+  Topics& topics = NewProcess({.name = "short", .records_max = 2});
+  const auto audit = topics.Subscribe<Text>("t", {.name = "audit"}).value();
+  Publish(topics, {"a", "b"});
+  EXPECT_THAT(topics.Publish("t", "c", {.durable = true}),
+              StatusIs(Code::kResourceExhausted, HasSubstr("quern drop-subscription \"audit\"")));
+  EXPECT_THAT(topics.DropSubscription("audit"), StatusIs(Code::kFailedPrecondition));
+  audit.Close();
+
+  EXPECT_THAT(topics.DropSubscription("audit"), IsOk());
+
+  Publish(topics, {"c"});
+  EXPECT_THAT(topics.DropSubscription("audit"), StatusIs(Code::kNotFound));
+  EXPECT_EQ(Read(*topics.Subscribe<Text>("t", {.replay = Replay::FromStart(), .name = "audit"})),
+            "bc");
+}
+
 TEST_F(DurableTopicTest, TheStatsNameWhatHoldsTheLogAndWhatItHasOvertaken) {
   Topics& topics = NewProcess({.name = "short", .records_max = 2, .protect_names_for = 5min});
   const auto stats_after = [&](Duration time) {

@@ -387,6 +387,16 @@ TEST_F(StandbyTest, TheSecondSubscriberContinuesAfterACrashOfTheFirst) {
   EXPECT_THAT(Read(1), ElementsAre(2, 3));
 }
 
+TEST_F(StandbyTest, ANameIsDroppedOnlyWhenNoNodeReadsIt) {
+  SystemTopics& topics = cluster_->system(2).topics();
+  EXPECT_TRUE(absl::IsFailedPrecondition(topics.DropSubscription("audit")));
+
+  subscribers_.clear();
+  cluster_->RunFor(10s);
+
+  EXPECT_EQ(topics.DropSubscription("audit"), Status());
+}
+
 TEST_F(StandbyTest, NeitherSubscriberHoldsUpAStop) {
   const auto third = cluster_->system(2).topics().Subscribe<Price>("prices", {.name = "audit"});
   const Time began = cluster_->clock().Now();

@@ -207,7 +207,8 @@ class DurableStore {
   // sequence that the next record will get. So WallTime::max() finds the end.
   virtual void Seek(const LogSpec& log, WallTime time, Duration timeout, Done<uint64_t> done) = 0;
 
-  // Write and read the sequence at which a named subscriber continues. It is 0 if none was saved.
+  // Write and read the sequence at which a named subscriber continues. It is 0 if none was saved,
+  // and a write of 0 drops the name.
   virtual void SavePosition(const LogSpec& log, std::string subscriber, uint64_t next,
                             Duration timeout, StatusDone done) = 0;
   virtual void LoadPosition(const LogSpec& log, std::string subscriber, Duration timeout,

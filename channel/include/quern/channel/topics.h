@@ -123,6 +123,12 @@ class Topics {
     return Subscriber<T>(*std::move(handle));
   }
 
+  // Forgets the position of a name, so that the log keeps no message for it. The next subscription of that name
+  // begins as a new one. Waits, and fails as DurableStore does, or with:
+  //   NOT_FOUND            The name has no position.
+  //   FAILED_PRECONDITION  It is open, in this hub or on a node of its cluster; or the hub has no store.
+  Status DropSubscription(const std::string& name);
+
   // Waits until `count` processes, this one included, are known to subscribe to a topic with type T.
   // Durable subscriptions do not count. In other datacenters, only those with the most common matching
   // pattern count.

@@ -64,7 +64,7 @@ void LogRoom::MakeRoom(const CallPtr& call, const LogSpec& log, uint64_t first,
     const uint64_t kept = std::min(listing->first + std::max<uint64_t>(count / kPurgedOneIn, 1),
                                    holder != nullptr ? holder->unread : listing->end);
     if (kept <= listing->first) {
-      return calls_.Failed(call, holder != nullptr ? durable::HeldBy(holder->subscriber, log)
+      return calls_.Failed(call, holder != nullptr ? durable::HeldBy(holder->subscriber)
                                                    : absl::ResourceExhaustedError(
                                                          "the message exceeds its max_bytes"));
     }

@@ -44,7 +44,9 @@ bool IsProtected(const LogPosition& position, const LogSpec& log, WallTime now);
 // Returns the protected name with the oldest unread record, or null if none has one.
 const LogPosition* SlowestProtected(const StoreListing& listing, const LogSpec& log, WallTime now);
 // Returns the error of a write that would remove an unread record of that name.
-Status HeldBy(std::string_view subscriber, const LogSpec& log);
+Status HeldBy(std::string_view subscriber);
+// Returns the command that drops a name.
+std::string DropCommand(std::string_view subscriber);
 
 }  // namespace quern::durable
 
