@@ -31,7 +31,13 @@ void AddTopicProblems(LocalNode& node, v1::OverviewResponse& overview) {
   for (const std::string& name : stats.overtaken) {
     add(v1::Problem::WARNING, "subscription_overtaken", name,
         " has fallen behind the limits of the log, and may have lost messages",
-        "Raise the limits of the log's stream. If the name is no longer used, nothing is wrong.");
+        "Raise the limits of the log's stream. If the name is refused or no longer used, run: " +
+            durable::DropCommand(name));
+  }
+  for (const std::string& name : stats.unused) {
+    add(v1::Problem::WARNING, "subscription_unused", name,
+        " has been closed for over a week, and its unread messages may fill the log",
+        "Start the subscriber, or run: " + durable::DropCommand(name));
   }
 }
 

@@ -11,6 +11,7 @@ quern_cc_library(
     src/jetstream_calls.cc
     src/jetstream_format.cc
     src/jetstream_listing.cc
+    src/jetstream_log_note.cc
     src/jetstream_log_room.cc
     src/jetstream_pulls.cc
     src/jetstream_reads.cc

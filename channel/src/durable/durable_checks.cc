@@ -89,13 +89,23 @@ Status Explain(const Status& status, std::string_view what, std::string_view nam
 
 bool NeedsUnread(const ListQuery& query, const StoreListing& listing, const LogPosition& position) {
   return !position.pattern.empty() && position.saved_at > query.saved_after &&
-         listing.records_max != 0 && position.next < listing.end &&
-         listing.end - position.next > listing.records_max / 2;
+         position.next < listing.end &&
+         (query.any_lag ||
+          (listing.records_max != 0 && listing.end - position.next > listing.records_max / 2));
 }
 
 bool IsProtected(const LogPosition& position, const LogSpec& log, WallTime now) {
   return !position.pattern.empty() &&
          std::max<Duration>(now - position.saved_at, {}) < log.protect_names_for;
+}
+
+// A name that was in use lately may lie before the log without a loss, behind messages of other topics.
+bool IsOvertaken(const LogPosition& position, const StoreListing& listing, const LogSpec& log,
+                 WallTime now) {
+  if (position.next == 0 || position.next >= listing.first) return false;
+  if (!IsProtected(position, log, now)) return true;
+  return position.next < listing.protected_from &&
+         now - position.saved_at >= std::min<Duration>(log.retention, std::chrono::hours(1));
 }
 
 const LogPosition* SlowestProtected(const StoreListing& listing, const LogSpec& log, WallTime now) {

@@ -92,10 +92,19 @@ class MemoryLog {
  private:
   uint64_t end() const { return first_ + records_.size(); }
 
+  bool IsOldestUnread() const {
+    return std::ranges::any_of(positions_, [this](const auto& entry) {
+      const LogPosition& position = entry.second;
+      return position.next <= first_ && IsProtected(position, spec_, clock_.WallNow()) &&
+             TopicMatches(position.pattern, records_.front().record.topic);
+    });
+  }
+
   void Expire() {
-    while (!records_.empty() &&
-           (records_.size() > spec_.records_max ||
-            clock_.WallNow() - records_.front().stored_at >= spec_.retention)) {
+    while (
+        !records_.empty() &&
+        (records_.size() > spec_.records_max ||
+         (clock_.WallNow() - records_.front().stored_at >= spec_.retention && !IsOldestUnread()))) {
       records_.pop_front();
       ++first_;
     }

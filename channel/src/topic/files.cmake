@@ -13,6 +13,7 @@ list(APPEND srcs
      src/topic/interests.cc
      src/topic/log_guard.cc
      src/topic/log_reader.cc
+     src/topic/name_check.cc
      src/topic/out_stream.cc
      src/topic/routes.cc
      src/topic/subscribers.cc

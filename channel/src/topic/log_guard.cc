@@ -66,6 +66,7 @@ void LogGuard::AddTo(TopicStats* stats) {
     if (!used_) return;
     if (full_) stats->log_held_by = findings_.holder;
     stats->overtaken = findings_.overtaken;
+    stats->unused = findings_.unused;
   }
   Survey(kLogSurveyInterval);
 }
@@ -112,15 +113,20 @@ void LogGuard::OnListed(const StatusOr<StoreListing>& listing, WallTime now) {
   surveyed_.NotifyAll();
 }
 
-// A name that is in use may lie before the log without a loss, behind messages of other topics; its
-// reader reports a gap. An abandoned one is reported until it is twice as old as any message can be.
+// The reader of a name that is in use reports a gap itself.
 LogGuard::Findings LogGuard::Evaluate(const StoreListing& listing, WallTime now, Time began) const {
   Findings findings;
   for (const LogPosition& position : listing.positions) {
-    if (position.next != 0 && !durable::IsProtected(position, log_, now) &&
-        position.next < listing.first && (now - position.saved_at) / 2 < log_.retention &&
-        findings.overtaken.size() < topic_limits::kListedMax) {
-      findings.overtaken.push_back(position.subscriber);
+    if (findings.overtaken.size() + findings.unused.size() >= topic_limits::kListedMax) break;
+    const Duration unused = now - position.saved_at;
+    if (durable::IsOvertaken(position, listing, log_, now)) {
+      // It is reported until it is twice as old as any message can be, or while it holds the log.
+      if (unused / 2 < log_.retention || durable::IsProtected(position, log_, now)) {
+        findings.overtaken.push_back(position.subscriber);
+      }
+    } else if (unused > topic_limits::kUnusedNameTime &&
+               durable::IsProtected(position, log_, now)) {
+      findings.unused.push_back(position.subscriber);
     }
   }
   uint64_t oldest = listing.end;

@@ -46,6 +46,7 @@ class LogGuard : public std::enable_shared_from_this<LogGuard> {
     std::string holder{};  // the name that determines it; empty if the end of the log does
     Time held_until{};
     std::vector<std::string> overtaken{};
+    std::vector<std::string> unused{};
   };
 
   // Starts a survey, unless one runs or has begun within `interval`.

@@ -7,6 +7,7 @@
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/topic_limits.h"
+#include "topic/name_check.h"
 
 namespace quern::topic {
 
@@ -56,12 +57,25 @@ bool LogReader::StepAsStandby(bool ended) {
   if (claim_->phase() != NameClaim::Phase::kHeld || seeking_ || pausing_) return false;
   seeking_ = true;
   link().With([&](DurableStore& store) {
+    store.List(QueryOfName(log_, name_), kCallTimeout,
+               Then([this](const StatusOr<StoreListing>& listing) { OnListed(listing); }));
+  });
+  return false;
+}
+
+// The reader before this one may have had another pattern.
+void LogReader::OnListed(const StatusOr<StoreListing>& listing) {
+  const NameUse use{name_, subscription_->interest().pattern, widened_from_};
+  if (const Status fit = CheckContinues(use, log_, listing, link().WallNow()); !fit.ok()) {
+    seeking_ = false;
+    return listing.ok() ? subscription_->Abort(fit) : Fail(fit);
+  }
+  link().With([&](DurableStore& store) {
     store.LoadPosition(log_, name_, kCallTimeout, Then([this](const StatusOr<uint64_t>& position) {
                          seeking_ = false;
                          position.ok() ? TakeOver(*position) : Fail(position.status());
                        }));
   });
-  return false;
 }
 
 void LogReader::TakeOver(uint64_t position) {
@@ -238,6 +252,7 @@ void LogReader::Took(StatusOr<LogBatch> batch) {
   if (std::exchange(failing_, false)) SetTrouble({});
   subscription_->Lose(batch->expired);
   if (batch->expired > 0) overtaken_at_ = link().Now();
+  if (batch->expired > 0 && ends_at_gap_) return subscription_->Abort(Overtaken(name_));
   if (batch->next < next_) Rewind(batch->next);
   next_ = batch->next;
   read_.assign(std::move_iterator(batch->records.begin()),

@@ -31,6 +31,8 @@ class LogReader final : public durable::StoreTask {
     uint64_t from = 1;
     // If this is set, the reader waits for that time, and then looks up where it begins.
     std::optional<WallTime> time{};
+    std::string widened_from{};  // as in SubscriptionOptions
+    bool ends_at_gap = false;    // the store cannot keep the unread messages of the name
   };
 
   LogReader(std::shared_ptr<durable::StoreLink> link, std::unique_ptr<Subscription> subscription,
@@ -39,6 +41,8 @@ class LogReader final : public durable::StoreTask {
         subscription_(std::move(subscription)),
         log_(std::move(start.log)),
         name_(std::move(start.name)),
+        widened_from_(std::move(start.widened_from)),
+        ends_at_gap_(start.ends_at_gap),
         claim_name_(std::move(claim_name)),
         role_(claim_name_ == nullptr ? Role::kReader : Role::kStandby),
         start_time_(start.time),
@@ -66,6 +70,8 @@ class LogReader final : public durable::StoreTask {
   bool StepAsReader(bool ended);
   bool StepAsStandby(bool ended);
   void Resign();
+  // Ends the subscription or pauses, unless the name can continue at its position.
+  void OnListed(const StatusOr<StoreListing>& listing);
   // Becomes the reader, at the saved position; 0 stands for none.
   void TakeOver(uint64_t position);
   void Abandon() override {
@@ -93,6 +99,8 @@ class LogReader final : public durable::StoreTask {
   const std::unique_ptr<Subscription> subscription_;
   const LogSpec log_;
   const std::string name_;
+  const std::string widened_from_;
+  const bool ends_at_gap_;
   const ClaimName claim_name_;  // null: it is always the reader
   std::unique_ptr<NameClaim> claim_;
   Role role_;

@@ -33,6 +33,7 @@ struct StoredOptions {
   std::string name{};
   int tries = 0;
   int64_t park_after = 0;
+  std::optional<std::string> widened_from{};
 };
 
 inline StoredOptions StoredOptions::Of(const SubscriptionOptions& options) {
@@ -45,6 +46,7 @@ inline StoredOptions StoredOptions::Of(const SubscriptionOptions& options) {
                        .name = options.name,
                        .tries = options.tries,
                        .park_after = options.park_after.count()};
+  if (!options.widened_from.empty()) stored.widened_from = options.widened_from;
   if (replay.time.has_value()) stored.replay_time = replay.time->time_since_epoch().count();
   return stored;
 }
@@ -57,6 +59,7 @@ inline SubscriptionOptions StoredOptions::Unpack() const {
                               .tries = tries,
                               .park_after = Duration(park_after),
                               .local = true};  // Subscribe() has checked that before it was stored
+  options.widened_from = widened_from.value_or("");
   if (!replays) return options;
   options.replay = Replay::FromSequence(replay_sequence);
   if (replay_time.has_value()) options.replay->time = WallTime(Duration(*replay_time));

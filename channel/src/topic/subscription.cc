@@ -185,6 +185,12 @@ void Subscription::End(const CloseReason& reason) {
   if (!ended_.exchange(true)) end_->core->Shut(reason);
 }
 
+void Subscription::Abort(const Status& why) {
+  logger_.Log(LogLevel::kError, "a durable subscription ends, because it would miss messages",
+              {{"subscriber", name_}, {"why", why}});
+  End({.cause = CloseCause::kTooSlow, .status = why});
+}
+
 TopicStats::Subscription Subscription::Stats() const {
   TopicStats::Subscription stats{.pattern = interest_.pattern,
                                  .type = interest_.type,

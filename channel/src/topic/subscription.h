@@ -94,6 +94,8 @@ class Subscription {
 
   // Closes the buffer for the subscriber, after the messages in it.
   void End(const CloseReason& reason);
+  // Logs an error, and ends with it.
+  void Abort(const Status& why);
   bool ended() const { return ended_ || inlet_->state().closed; }
 
   TopicStats::Subscription Stats() const;

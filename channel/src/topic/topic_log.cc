@@ -8,6 +8,7 @@
 
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/topic_limits.h"
+#include "topic/name_check.h"
 
 namespace quern::topic {
 namespace {
@@ -56,8 +57,19 @@ StatusOr<DurableWrite> TopicLog::Append(const Publication& publication,
 Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
                            const SubscriptionOptions& options, ClaimName claim_name, bool resumes) {
   if (!AwaitRelease(options.name)) return NameTaken(options.name);
-  const StatusOr<LogReader::Start> start = FindStart(options, subscription->interest().pattern);
+  const NameUse use{options.name, subscription->interest().pattern, options.widened_from};
+  StatusOr<LogReader::Start> start = FindStart(options, use.pattern);
   if (!start.ok()) return start.status();
+  if (!options.name.empty()) {
+    WallTime now{};
+    const auto listing = tasks_.Call<StatusOr<StoreListing>>([&](DurableStore& store, auto done) {
+      now = store.clock().WallNow();
+      store.List(QueryOfName(log_, options.name), kCallTimeout, std::move(done));
+    });
+    if (Status fit = CheckContinues(use, log_, listing, now); !fit.ok()) return fit;
+    start->widened_from = options.widened_from;
+    start->ends_at_gap = !listing.ok() && log_.protect_names_for != Duration::zero();
+  }
   if (!options.name.empty()) guard_->NoteSubscription();
   const auto reader = std::make_shared<LogReader>(tasks_.link(), std::move(subscription), *start,
                                                   std::move(claim_name));

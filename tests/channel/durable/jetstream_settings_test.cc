@@ -4,6 +4,7 @@
 #include "../../cluster/nats/limited_account.h"
 #include "../../cluster/nats/stream_operator.h"
 #include "jetstream_format.h"
+#include "quern/channel/topics.h"
 #include "store_world.h"
 
 namespace quern::durable {
@@ -106,6 +107,28 @@ TEST_F(JetStreamSettingsTest, AnOperatorMayEditLimitsThatLoseNothing) {
 
     EXPECT_THAT(UseAll(), IsOk()) << one[0];
   }
+}
+
+TEST_F(JetStreamSettingsTest, TheMaxAgeOfALogIsTakenOverAndANameThatItHasOvertakenIsRefused) {
+  // The log is created as an earlier version does it.
+  log_.retention = std::chrono::milliseconds(100);
+  log_.protect_names_for = Duration::zero();
+  ASSERT_THAT(
+      Call<Status>(&DurableStore::SaveSubscriber, log_, LogPosition{"audit", 1, "t"}, kPatience),
+      IsOk());
+  ASSERT_THAT(Append("t", "expires"), IsOk());
+  while (Seek(WallTime::min()) == 1) Pass(log_.retention);
+  log_.protect_names_for = LogSpec().protect_names_for;
+  Topics topics;
+  ASSERT_THAT(topics.SetDurableStore(store_, log_), IsOk());
+
+  EXPECT_THAT(topics.Subscribe<int>("t", {.name = "audit"}).status(), StatusIs(Code::kDataLoss));
+
+  const boost::json::object config = operator_.Config(layout_.Records(log_).name);
+  EXPECT_EQ(config.at("max_age").as_int64(), 0);
+  EXPECT_EQ(config.at("description").as_string(), "quern log 1 100000000 2");
+  EXPECT_THAT(topics.DropSubscription("audit"), IsOk());
+  EXPECT_THAT(topics.Subscribe<int>("t", {.name = "audit"}).status(), IsOk());
 }
 
 TEST_F(JetStreamSettingsTest, ARefusedStreamIsLoggedAndUsedOnceItIsEdited) {

@@ -271,6 +271,22 @@ TEST_P(DurableStoreTest, AReaderLearnsWhatTheLimitsOfALogHaveRemoved) {
   EXPECT_EQ(none.next, 2);
 }
 
+TEST_P(DurableStoreTest, ARecordExpiresOnlyWhenEachNameHasReadIt) {
+  const auto save = [&](uint64_t next) {
+    const LogPosition position{"audit", next, "t"};
+    ASSERT_THAT(Call<Status>(&DurableStore::SaveSubscriber, log_, position, kPatience), IsOk());
+  };
+  log_ = {.name = "brief", .retention = 100ms};
+  save(1);
+  for (const char* topic : {"other", "t", "other"}) ASSERT_THAT(Append(topic, topic), IsOk());
+
+  for (int i = 0; i < 6 || Seek(WallTime::min()) == 1; ++i) Pass(50ms);
+  EXPECT_THAT(ReadAll("t"), ElementsAre("t"));
+
+  save(3);
+  while (Seek(WallTime::min()) < 4) Pass(50ms);
+}
+
 TEST_P(DurableStoreTest, NoNumberOfWritersPushesAnUnreadRecordOfANameOutOfALog) {
   const auto save = [&](uint64_t next) {
     const LogPosition position{"audit", next, "t"};

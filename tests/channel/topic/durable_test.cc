@@ -436,16 +436,60 @@ TEST_F(DurableTopicTest, ANamedSubscriberLeavesAMessageOfANewerProgramToItsSucce
                           HasSubstr("a newer program pattern=t subscriber=audit sequence=3")));
 }
 
-TEST_F(DurableTopicTest, ASubscriberThatTheRetentionOvertakesIsTold) {
-  Topics& topics = NewProcess({.name = "short", .records_max = 2, .protect_names_for = 5min});
+TEST_F(DurableTopicTest, ANameKeepsItsUnreadMessagesBeyondTheRetention) {
+  Topics& topics = NewProcess();
   topics.Subscribe<Text>("t", {.name = "late"})->Close();
+  Run(10s);
+  Publish(topics, {"-"}, "other");
+  Publish(topics, {"a"});
+  Run(30 * 24h);
+  Publish(topics, {"b"});
+  Run(1s);
+  EXPECT_THAT(topics.Stats().unused, ElementsAre("late"));
+
+  EXPECT_EQ(Read(*topics.Subscribe<Text>("t", {.name = "late"})), "ab");
+  Run(1s);
+  EXPECT_EQ(Read(*topics.Subscribe<Text>(">", {.replay = Replay::FromStart()})), "b");
+}
+
+TEST_F(DurableTopicTest, ANameThatTheLogHasOvertakenIsRefusedUntilItIsDropped) {
+  Topics& topics = NewProcess({.name = "short", .records_max = 2, .protect_names_for = 5min});
+  const SubscriptionOptions options{.replay = Replay::FromStart(), .name = "late"};
+  topics.Subscribe<Text>("t", options)->Close();
   Run(61min);
+  Publish(topics, {"a", "b", "c", "d", "e"});
+
+  EXPECT_THAT(topics.Subscribe<Text>("t", options).status(),
+              StatusIs(Code::kDataLoss, HasSubstr("quern drop-subscription")));
+
+  ASSERT_THAT(topics.DropSubscription("late"), IsOk());
+  EXPECT_EQ(Read(*topics.Subscribe<Text>("t", options)), "de");
+}
+
+TEST_F(DurableTopicTest, ASubscriberOfALogThatProtectsNoNameCountsItsLosses) {
+  Topics& topics = NewProcess({.name = "short", .records_max = 2, .protect_names_for = 0s});
+  topics.Subscribe<Text>("t", {.name = "late"})->Close();
   Publish(topics, {"a", "b", "c", "d", "e"});
 
   const auto late = topics.Subscribe<Text>("t", {.name = "late"}).value();
   Run(1s);
 
   EXPECT_THAT(Drain(late), ElementsAre("t=d (lost 3)", "t=e (lost 3)"));
+}
+
+TEST_F(DurableTopicTest, ANameIsRefusedFurtherTopicsUnlessItDeclaresThem) {
+  Topics& topics = NewProcess();
+  const auto open = [&](const char* pattern, const char* former = "") {
+    return topics.Subscribe<Text>(pattern, {.name = "audit", .widened_from = former}).status();
+  };
+  ASSERT_THAT(open("eu.*"), IsOk());
+
+  for (const char* pattern : {"eu.>", "*.*", "us.gold", "eu", "eu.gold.bid", ">"}) {
+    EXPECT_THAT(open(pattern, "eu.gold"),
+                StatusIs(Code::kFailedPrecondition, HasSubstr("widened_from")));
+  }
+  EXPECT_THAT(open("eu.>", "eu.*"), IsOk());
+  EXPECT_THAT(open("eu.*.bid"), IsOk());
 }
 
 TEST_F(DurableTopicTest, ADroppedNameNoLongerBlocksPublishers) {
@@ -480,9 +524,8 @@ TEST_F(DurableTopicTest, TheStatsNameWhatHoldsTheLogAndWhatItHasOvertaken) {
   EXPECT_EQ(stats_after(1h).log_held_by, "");
   Publish(topics, {"c"});
   EXPECT_THAT(stats_after(1min).overtaken, ElementsAre("late"));
-  const auto late = topics.Subscribe<Text>("t", {.name = "late"}).value();
-  EXPECT_THAT(stats_after(1min).overtaken, ElementsAre("late"));
-  EXPECT_THAT(stats_after(1h).overtaken, IsEmpty());
+  ASSERT_THAT(topics.DropSubscription("late"), IsOk());
+  EXPECT_THAT(stats_after(1min).overtaken, IsEmpty());
 }
 
 }  // namespace

@@ -397,6 +397,26 @@ TEST_F(StandbyTest, ANameIsDroppedOnlyWhenNoNodeReadsIt) {
   EXPECT_EQ(topics.DropSubscription("audit"), Status());
 }
 
+TEST_F(StandingWorkTest, AStandbyEndsIfTheReaderBeforeItHasReadFewerTopics) {
+  Start();
+  const auto open = [&](int node, const char* pattern) {
+    auto opened = cluster_->system(node).topics().Subscribe<Price>(pattern, {.name = "audit"});
+    cluster_->RunFor(1s);
+    return std::move(opened).value();
+  };
+  const auto first = open(0, ">");
+  const auto narrow = open(1, "prices");
+  const auto wide = open(2, ">");
+
+  for (const auto* reader : {&first, &narrow}) {
+    reader->Close();
+    cluster_->RunFor(10s);
+  }
+
+  ASSERT_TRUE(wide.close_reason().has_value());
+  EXPECT_TRUE(absl::IsFailedPrecondition(wide.close_reason()->status));
+}
+
 TEST_F(StandbyTest, NeitherSubscriberHoldsUpAStop) {
   const auto third = cluster_->system(2).topics().Subscribe<Price>("prices", {.name = "audit"});
   const Time began = cluster_->clock().Now();

@@ -19,7 +19,7 @@ enum class CloseCause : uint8_t {
   kReceivers,  // the last receiver has closed
   kOtherType,  // the receivers on other nodes have opened the name with another type
   kStopped,    // the System or the hub has stopped
-  kTooSlow,    // the buffer of a subscriber with SlowSubscriber::kDisconnect was full
+  kTooSlow,    // a subscriber would miss messages, as with SlowSubscriber::kDisconnect
 };
 
 struct CloseReason {

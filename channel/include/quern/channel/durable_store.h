@@ -89,14 +89,15 @@ struct QueueDepth {
   uint64_t dead_letters = 0;
 };
 
-// The call that creates a log sets its limits. Beyond them, the oldest records are removed.
+// The call that creates a log sets its limits. Beyond them, the oldest records are removed, unless a
+// protected name has not read them.
 struct LogSpec {
   std::string name;  // any bytes
   Duration retention = std::chrono::hours(7 * 24);
   size_t records_max = 1'000'000;
-  // For hubs of topics, which should all agree: a publish is refused if it would remove an unread
-  // message of a subscription whose name has been in use within this time. 0: never.
-  Duration protect_names_for = std::chrono::hours(7 * 24);
+  // For hubs of topics, which should all agree: the log keeps the unread messages of a subscription
+  // whose name has been in use within this time, and refuses publishes when it is full. 0: it keeps none.
+  Duration protect_names_for = Duration::max();
 };
 
 // The place of a named subscriber in a log.
@@ -117,6 +118,8 @@ struct ListQuery {
   // If this is set, the call lists the queues in place of a log, and creates nothing.
   bool queues = false;
   std::set<std::string> except = {};  // the names of queues that it leaves out
+  std::string subscriber = {};        // if this is set, the positions of others may be left out
+  bool any_lag = false;               // `unread` is also needed for positions that lag by less
 };
 
 struct ListedQueue {
@@ -131,6 +134,8 @@ struct StoreListing {
   uint64_t records_max = 0;  // that the log really has; 0: no limit
   std::vector<LogPosition> positions = {};
   std::vector<ListedQueue> queues = {};
+  // Records before this sequence may have been removed without regard to the names.
+  uint64_t protected_from = 1;
 };
 
 struct LogQuery {

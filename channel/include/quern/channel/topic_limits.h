@@ -35,6 +35,8 @@ inline constexpr Duration kLogSurveyPause = std::chrono::milliseconds(250);
 inline constexpr Duration kPositionRefreshInterval = std::chrono::minutes(1);
 // An open subscription that the log's limits have overtaken is reported for this long.
 inline constexpr Duration kOvertakenReportTime = std::chrono::hours(1);
+// A name that has been closed for this long is reported, because it may fill the log.
+inline constexpr Duration kUnusedNameTime = std::chrono::hours(7 * 24);
 
 // The patterns in a member's metadata. Beyond these limits it announces fewer and wider ones.
 inline constexpr size_t kInterestsMax = 128;

@@ -41,8 +41,8 @@ struct SubscriptionOptions {
   SlowSubscriber when_full = SlowSubscriber::kDropOldest;
   // Either of these two makes the subscription durable. It then reads the durable messages from the
   // log at its own pace, and `when_full` has no effect. A subscription with a name continues behind
-  // the last message that one of this name has handled; `replay` is for its first time. A name has
-  // one position in the log, whatever the pattern: give another pattern another name.
+  // the last message that one of this name has handled; `replay` is for its first time. The log
+  // keeps the unread messages of a name until the name is dropped.
   std::optional<Replay> replay{};
   std::string name{};
   // For an actor or grain with a durable subscription: a message on which its handler fails is
@@ -54,6 +54,9 @@ struct SubscriptionOptions {
   // Each datacenter has its own log. On a node of one, a durable subscription is refused unless this
   // declares that it wants only the messages that are published there.
   bool local = false;
+  // A name has one position, so a pattern with further topics is refused: it would skip their earlier
+  // messages. To accept that, give the former pattern here.
+  std::string widened_from{};
 };
 
 struct PublishOptions {

@@ -54,6 +54,7 @@ struct TopicStats {
   // if any, and the subscriptions that the limits of the log have overtaken.
   std::string log_held_by{};
   std::vector<std::string> overtaken{};
+  std::vector<std::string> unused{};  // closed for kUnusedNameTime; the log keeps their messages
 };
 
 }  // namespace quern

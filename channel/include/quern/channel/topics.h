@@ -113,7 +113,8 @@ class Topics {
   //                        this topic has another type. The message names both.
   //   RESOURCE_EXHAUSTED   The hub has too many subscriptions.
   //   FAILED_PRECONDITION  It is durable, and the hub has no store, or is in a datacenter and `local`
-  //                        is not set.
+  //                        is not set; or its name has read fewer topics (`widened_from`).
+  //   DATA_LOSS            The log has removed messages that the name had not come to.
   //   ALREADY_EXISTS       A subscription of this name is open in this hub.
   template <channel::CanTravel T>
   StatusOr<Subscriber<T>> Subscribe(std::string_view pattern,

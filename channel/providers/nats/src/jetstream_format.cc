@@ -15,6 +15,7 @@
 #include <boost/json/serialize.hpp>
 
 #include "jetstream_limits.h"
+#include "jetstream_log_note.h"
 #include "quern/channel/internal/jetstream_names.h"
 #include "quern/channel/internal/topic_pattern.h"
 #include "quern/cluster/internal/replica_choice.h"
@@ -313,13 +314,21 @@ bool NeedsDescription(std::string_view queue) {
 }
 
 Resource Layout::Records(const LogSpec& log) const {
+  json::object config{{"max_msgs", Count(log.records_max)}};
+  Duration window = durable_limits::kDuplicateWindow;
+  if (log.protect_names_for == Duration::zero()) {
+    config["discard"] = "old";
+    config["max_age"] = log.retention == Duration::max() ? 0 : log.retention.count();
+    window = std::min(log.retention, window);
+  } else {
+    config["discard"] = "new";
+    config["description"] = DescriptionOfLog({.retention = log.retention});
+  }
+  config["duplicate_window"] = window.count();
   return Stream(
       Name("log", log.name), replicas_,
       {.expires = true, .drops_oldest = true, .ids_for = durable_limits::kDuplicateWindow},
-      {{"max_msgs", Count(log.records_max)},
-       {"discard", log.protect_names_for == Duration::zero() ? "old" : "new"},
-       {"max_age", log.retention == Duration::max() ? 0 : log.retention.count()},
-       {"duplicate_window", std::min(log.retention, durable_limits::kDuplicateWindow).count()}});
+      std::move(config));
 }
 
 Resource Layout::Positions(const LogSpec& log) const {
@@ -331,14 +340,6 @@ std::string WithReplicas(const std::string& request, int replicas) {
   json::value config = json::parse(request);
   config.as_object()["num_replicas"] = replicas;
   return json::serialize(config);
-}
-
-std::optional<std::string> DiscardingNew(const std::string& config) {
-  boost::system::error_code malformed;
-  json::value changed = json::parse(config, malformed);
-  if (!changed.is_object() || Text(Field(changed, "discard")) == "new") return std::nullopt;
-  changed.get_object()["discard"] = "new";
-  return json::serialize(changed);
 }
 
 std::optional<std::string> TypeOfQueue(std::string_view description) {
@@ -464,6 +465,7 @@ Answer ParseAnswer(std::string_view text) {
   answer.messages = Number(Field(Field(root, "state"), "messages"));
   answer.first_sequence = Number(Field(Field(root, "state"), "first_seq"));
   answer.last_sequence = Number(Field(Field(root, "state"), "last_seq"));
+  answer.first_stored_at = TimeOf(Field(Field(root, "state"), "first_ts"));
   answer.last_stored_at = TimeOf(Field(Field(root, "state"), "last_ts"));
   answer.messages_max = Number(Field(Field(root, "config"), "max_msgs"));
   if (const json::object* subjects = Field(Field(root, "state"), "subjects").if_object()) {

@@ -60,8 +60,6 @@ bool NeedsDescription(std::string_view queue);
 
 // Returns the request that creates a stream, with another number of replicas.
 std::string WithReplicas(const std::string& request, int replicas);
-// Returns the configuration of a stream with the policy to refuse records at its limits, unless it has that already.
-std::optional<std::string> DiscardingNew(const std::string& config);
 
 // Returns the type that the description of a queue's stream names.
 std::optional<std::string> TypeOfQueue(std::string_view description);
@@ -119,6 +117,7 @@ struct Answer {
   uint64_t messages = 0;
   uint64_t first_sequence = 0;
   uint64_t last_sequence = 0;
+  WallTime first_stored_at{};
   WallTime last_stored_at{};
   uint64_t messages_max = 0;          // 0: no limit
   std::vector<std::string> subjects;  // that the subjects_filter of the request selects

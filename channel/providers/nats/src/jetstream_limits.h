@@ -57,6 +57,9 @@ inline constexpr Duration kCancelGrace = std::chrono::milliseconds(100);
 inline constexpr Duration kSweepInterval = std::chrono::seconds(2);
 inline constexpr Duration kSweepPause = std::chrono::milliseconds(500);
 
+// A store that uses a log looks for records beyond its retention this often, or once per retention.
+inline constexpr Duration kExpiryInterval = std::chrono::minutes(1);
+
 // Inboxes that wait for the next pull, and for how long. Each has a thread of libnats.
 inline constexpr size_t kIdlePullersMax = 256;
 inline constexpr Duration kPullerIdleTime = std::chrono::seconds(10);

@@ -8,6 +8,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "jetstream_limits.h"
+#include "jetstream_log_note.h"
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/topic_name.h"
 #include "quern/support/url.h"
@@ -31,14 +32,17 @@ class Listing : public std::enable_shared_from_this<Listing> {
     calls_.Ask(call_, StreamInfo(call_->needs[0]), [self = shared_from_this()](const Answer& log) {
       const uint64_t end = log.last_sequence + 1;
       self->result_ = {log.messages == 0 ? end : log.first_sequence, end, log.messages_max};
+      self->result_.protected_from = NoteOfLog(log.description).protected_from;
       self->ReadNames();
     });
   }
 
  private:
   void ReadNames() {
+    const std::string filter =
+        query_.subscriber.empty() ? ">" : positions_.name + "." + Token(query_.subscriber);
     const Request names{.subject = positions_.info,
-                        .payload = R"({"subjects_filter":">"})",
+                        .payload = absl::StrCat(R"({"subjects_filter":")", filter, "\"}"),
                         .expected = {kNoStreamFound}};
     calls_.Ask(call_, names, [self = shared_from_this()](const Answer& info) {
       for (const std::string& subject : info.subjects) {

@@ -55,7 +55,7 @@ class Store final : public DurableStore {
                                         }});
     pulls_.emplace(*client_, *calls_, clock());
     reads_.emplace(*client_, *calls_, *pulls_, clock(), logger);
-    room_.emplace(*this, *calls_);
+    room_.emplace(*this, *client_, *calls_, *reads_);
     sweeper_.emplace(*client_, *calls_, clock());
     return absl::OkStatus();
   }
@@ -203,7 +203,7 @@ class Store final : public DurableStore {
         {durable::CheckLog(log), ValidateTopic(record.topic), durable::CheckRecord(record)});
     std::string subject = call->needs[0].name + "." + Tokens(record.topic, false);
     call->attempt = Writer(std::move(subject), std::move(record), std::move(done), 0, {}, log);
-    Start(call, valid);
+    Start(call, valid, log);
   }
 
   CallId Read(const LogSpec& log, LogQuery query, Duration timeout, Done<LogBatch> done) override {
@@ -211,8 +211,10 @@ class Store final : public DurableStore {
     const CallPtr first = NewCall(log, timeout, done);
     const Time wait_end = AddWait(*first, query.wait);
     reads_->Prepare(*first, query, wait_end, std::move(done));
-    return Start(first, FirstError({durable::CheckLog(log), ValidateTopicPattern(query.pattern),
-                                    durable::CheckCount(query.count)}));
+    return Start(first,
+                 FirstError({durable::CheckLog(log), ValidateTopicPattern(query.pattern),
+                             durable::CheckCount(query.count)}),
+                 log);
   }
 
   void Seek(const LogSpec& log, WallTime time, Duration timeout, Done<uint64_t> done) override {
@@ -223,7 +225,7 @@ class Store final : public DurableStore {
         done(sequence);
       });
     };
-    Start(first, durable::CheckLog(log));
+    Start(first, durable::CheckLog(log), log);
   }
 
   void SavePosition(const LogSpec& log, std::string subscriber, uint64_t next, Duration timeout,
@@ -273,9 +275,11 @@ class Store final : public DurableStore {
     if (query.queues) return ListQueues(query, timeout, done);
     const CallPtr first = NewCall(query.log, timeout, done);
     first->attempt = [=, this](const CallPtr& call) {
-      AttemptListing(*calls_, call, layout_.Positions(query.log), query, done);
+      room_->Protect(call, query.log, [=, this] {
+        AttemptListing(*calls_, call, layout_.Positions(query.log), query, done);
+      });
     };
-    Start(first, durable::CheckLog(query.log));
+    Start(first, durable::CheckLog(query.log), query.log);
   }
 
   void Cancel(CallId id) override {
@@ -348,6 +352,16 @@ class Store final : public DurableStore {
 
   CallId Start(const CallPtr& call, const Status& valid) {
     Post([this, call, valid] { valid.ok() ? calls_->Start(call) : call->fail(valid); });
+    return call->id;
+  }
+
+  // Starts a call that uses a log, and the removal of its expired records.
+  CallId Start(const CallPtr& call, const Status& valid, const LogSpec& log) {
+    Post([this, call, valid, log] {
+      if (!valid.ok()) return call->fail(valid);
+      calls_->Start(call);
+      room_->Expire(call->needs[0], log, ++last_call_);
+    });
     return call->id;
   }
 

@@ -39,8 +39,11 @@ inline constexpr std::string_view kNotSettled =
 // Returns true if a store has to search for LogPosition::unread (ListQuery).
 bool NeedsUnread(const ListQuery& query, const StoreListing& listing, const LogPosition& position);
 
-// Returns true if a full log must keep the unread records of this name.
+// Returns true if a log must keep the unread records of this name.
 bool IsProtected(const LogPosition& position, const LogSpec& log, WallTime now);
+// Returns true if the log may have removed unread records of this name.
+bool IsOvertaken(const LogPosition& position, const StoreListing& listing, const LogSpec& log,
+                 WallTime now);
 // Returns the protected name with the oldest unread record, or null if none has one.
 const LogPosition* SlowestProtected(const StoreListing& listing, const LogSpec& log, WallTime now);
 // Returns the error of a write that would remove an unread record of that name.

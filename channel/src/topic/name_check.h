@@ -1,0 +1,34 @@
+// The check that a named subscription misses no message if it continues at the position of its name.
+//
+// Pure functions.
+
+#ifndef QUERN_CHANNEL_SRC_TOPIC_NAME_CHECK_H_
+#define QUERN_CHANNEL_SRC_TOPIC_NAME_CHECK_H_
+
+#include <string>
+
+#include "quern/channel/durable_store.h"
+
+namespace quern::topic {
+
+struct NameUse {
+  std::string name;  // empty: no position is saved
+  std::string pattern;
+  std::string widened_from;  // as in SubscriptionOptions
+};
+
+// Returns the query whose result CheckContinues() needs.
+ListQuery QueryOfName(const LogSpec& log, const std::string& name);
+
+// Returns OK, also for a new name and in a store without List(), or the error of the listing, or:
+//   DATA_LOSS            The log may have removed unread messages of the name.
+//   FAILED_PRECONDITION  The position has passed messages that only the new pattern selects.
+Status CheckContinues(const NameUse& use, const LogSpec& log, const StatusOr<StoreListing>& listing,
+                      WallTime now);
+
+// Returns that DATA_LOSS.
+Status Overtaken(const std::string& name);
+
+}  // namespace quern::topic
+
+#endif  // QUERN_CHANNEL_SRC_TOPIC_NAME_CHECK_H_
