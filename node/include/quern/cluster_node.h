@@ -212,8 +212,6 @@ struct ClusterNodeOptions {
   // While the control plane is away, a node continues to serve as long as a majority of the nodes is in
   // touch with it, but at most this long. Zero switches that off. QUERN_OUTAGE_MAX=10min
   Duration outage_max = cluster::kOutageMaxDefault;
-  // Has no effect: use `gone_members`.
-  bool silent_members_are_gone = false;
   // Replaces a node at once when its exit is proved: by its goodbye, or by a node on the same kernel, such
   // as its successor. False: the others wait for its lease. QUERN_PROOF_OF_EXIT=no
   bool proof_of_exit = true;

@@ -101,10 +101,6 @@ std::string NodeGuards::PinnedId(const std::string& name) const {
 }
 
 Status NodeGuards::Attach(System& system) {
-  if (options_.silent_members_are_gone) {
-    logger_.Log(LogLevel::kWarn, OptionName("silent_members_are_gone") + " has no effect",
-                {{"advice", "Set QUERN_GONE_MEMBERS to the ids that a waiting node logs."}});
-  }
   for (const std::string name : {kOwnStore, kGlobalStore, kRegionStore}) {
     const auto is_it = [&](const Guarded& guarded) { return guarded.guard->name() == name; };
     if (const auto found = std::ranges::find_if(guarded_, is_it); found != guarded_.end()) {

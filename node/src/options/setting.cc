@@ -17,7 +17,7 @@ namespace {
 std::set<std::string> WordsOf(const std::string& name) {
   std::set<std::string> words = absl::StrSplit(name, '_');
   for (const char* optional :
-       {"wire", "system", "quern", "file", "user", "sockets", "tcp", "level"}) {
+       {"wire", "system", "quern", "file", "user", "sockets", "tcp", "level", "silent", "are"}) {
     words.erase(optional);
   }
   return words;

@@ -166,8 +166,6 @@ constexpr Setting kSettings[] = {
      "Size of which a majority is a quorum; 0: any"},
     {"outage_max", kAs<SpanOrZero, &Node::outage_max>,
      "How long a node serves without the control plane"},
-    {"silent_members_are_gone", kAs<YesOrNo, &Node::silent_members_are_gone>,
-     "Has no effect: use gone_members"},
     {"gone_members", kAs<List, &Node::gone_members>,
      "Ids of silent nodes that have exited, as the log names them"},
     {"proof_of_exit", kAs<YesOrNo, &Node::proof_of_exit>,

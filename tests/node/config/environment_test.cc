@@ -259,6 +259,7 @@ TEST_F(EnvironmentTest, AMisspeltVariableIsRefusedWithASuggestion) {
   for (const auto& [typed, variable] : {std::pair{"WIRE_COMPRESSION", "COMPRESSION"},
                                         {"MAX_MESSAGE_BYTES", "MESSAGE_BYTES_MAX"},
                                         {"LANES", "USER_LANES"},
+                                        {"SILENT_MEMBERS_ARE_GONE", "GONE_MEMBERS"},
                                         {"WEBSOCKET_TOKEN", "WEBSOCKET_TOKEN_FILE"}}) {
     const std::string prefix = "QUERN_";
     EXPECT_EQ(Refusal(prefix + typed + "=a"), meant(prefix + typed, prefix + variable));

@@ -69,7 +69,6 @@ class OutageTest : public ::testing::Test {
                            .configure = [this, outage_max](int node, ClusterNodeOptions& options) {
                              options.log = LogLevel::kOff;
                              options.outage_max = outage_max;
-                             options.silent_members_are_gone = true;  // which must have no effect
                              options.gone_members = declared_;
                              options.moves_per_second = 1;
                              if (node == 0 || node >= 3) options.system.logger = &log_;
