@@ -165,8 +165,8 @@ int Run(const std::vector<std::string>& words) {
     return 2;
   }
   // The link is the bottleneck, so the disk is left out.
-  const auto nats = Started(
-      cluster::NatsServer::Start({.data_folder = words[3] + "/nats", .sync_always = false}));
+  const auto nats = Started(cluster::NatsServer::Start(
+      {.data_folder = words[3] + "/nats", .sync_always = false, .insecure = true}));
   std::unique_ptr<postgres::LocalPostgres> database;
   if (words[0] == "postgres") {
     database = Started(postgres::LocalPostgres::Start(

@@ -112,7 +112,8 @@ class SavesBench {
       servers.push_back(OrExit(NatsServer::Start({.data_folder = table_.folder + "/" + name,
                                                   .port = port,
                                                   .name = name,
-                                                  .cluster = of_three})));
+                                                  .cluster = of_three,
+                                                  .insecure = true})));
       urls.push_back(servers.back()->url());
     }
     MeasureNodes("NATS, 3 servers", 1, [&](ClusterNodeOptions& options) {
@@ -136,8 +137,8 @@ class SavesBench {
     const DelayLine line(40ms);
     const auto port =
         static_cast<uint16_t>(std::stoi(line.back().substr(line.back().find(':') + 1)));
-    const auto global =
-        OrExit(NatsServer::Start({.data_folder = table_.folder + "/global", .port = port}));
+    const auto global = OrExit(NatsServer::Start(
+        {.data_folder = table_.folder + "/global", .port = port, .insecure = true}));
     ClusterNodeOptions options = NodeOptions("distant");
     options.control_plane = control_plane;
     options.datacenter = "west";

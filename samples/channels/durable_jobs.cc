@@ -86,8 +86,7 @@ int main(int count, char** arguments) {
   if (count == 2) return Work(arguments[1], std::getenv("JOBS_URL"));
   std::string folder = std::filesystem::temp_directory_path() / "durable-jobs-XXXXXX";
   if (mkdtemp(folder.data()) == nullptr) return 1;
-  const auto server = quern::cluster::NatsServer::Start(
-      {.data_folder = folder, .token = quern::cluster::NatsServer::NewToken().value()});
+  const auto server = quern::cluster::NatsServer::Start({.data_folder = folder});
   int result = 1;
   if (server.ok()) {
     result = Direct((*server)->url());

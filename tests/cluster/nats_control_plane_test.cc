@@ -37,7 +37,7 @@ class AwaitedLine : public Logger {
 };
 
 NatsServerOptions OnFolder(const std::string& folder, uint16_t port = 0) {
-  return {.data_folder = folder, .port = port};
+  return {.data_folder = folder, .port = port, .token = "common"};
 }
 
 TEST(NatsControlPlaneTest, WritesDuringAnOutageAreNeverApplied) {

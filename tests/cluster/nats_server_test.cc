@@ -42,7 +42,7 @@ TEST(NatsServerTest, AServerListensOnLoopbackOutsideTheEphemeralRange) {
   const PortRange ephemeral = EphemeralRange();
   const int pid = (*server)->pid();
   EXPECT_TRUE((*server)->port() < ephemeral.first || (*server)->port() > ephemeral.last);
-  EXPECT_EQ((*server)->url(), "nats://127.0.0.1:" + std::to_string((*server)->port()));
+  EXPECT_TRUE((*server)->url().ends_with("@127.0.0.1:" + std::to_string((*server)->port())));
   ASSERT_TRUE(NatsControlPlane::Connect({.url = (*server)->url(), .cluster = "c"}).ok());
 
   (*server)->Stop();

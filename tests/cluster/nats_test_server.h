@@ -25,6 +25,7 @@ class NatsTestServer {
     NatsServerOptions options{.data_folder = folder_.path(), .restarts_max = restarts_max};
     options.on_event = [this](const NatsServerEvent& event) { Took(event); };
     options.sync_always = false;  // these tests kill processes, not machines
+    options.insecure = true;      // for proxies and clients that know only the port
     auto started = NatsServer::Start(std::move(options));
     EXPECT_TRUE(started.ok()) << started.status();
     if (started.ok()) server_ = *std::move(started);

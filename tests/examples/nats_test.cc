@@ -22,8 +22,7 @@ Status Connect(const std::string& key, const std::string& bytes) {
 }
 
 Status StartServer() {
-  auto server = NatsServer::Start(
-      {.data_folder = "/tmp/demo/us-west", .token = NatsServer::NewToken().value()});
+  auto server = NatsServer::Start({.data_folder = "/tmp/demo/us-west"});
   if (!server.ok()) return server.status();
   auto plane = NatsControlPlane::Connect({.url = (*server)->url(), .cluster = "us-west"});
   return plane.status();

@@ -30,7 +30,8 @@ int RunBroker(const Options& options) {
       {.data_folder = options.Text("folder"),
        .restarts_max = 100,
        .on_event = tell,
-       .hang_timeout = std::chrono::milliseconds(options.Number("hang_ms", 10'000))});
+       .hang_timeout = std::chrono::milliseconds(options.Number("hang_ms", 10'000)),
+       .insecure = true});
   if (!server.ok()) {
     std::cout << "refused " << server.status() << std::endl;
     return 1;

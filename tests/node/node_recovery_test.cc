@@ -67,7 +67,8 @@ class NodeRecoveryTest : public ::testing::Test {
     const uint16_t port = server_->port();
     server_.reset();
     const std::string empty = folder_.path() + "/empty" + std::to_string(++replacements_);
-    server_ = cluster::NatsServer::Start({.data_folder = empty, .port = port}).value();
+    server_ =
+        cluster::NatsServer::Start({.data_folder = empty, .port = port, .token = "common"}).value();
   }
 
   void WithCatalog(const std::function<void(StateCatalog&)>& use) {
@@ -109,7 +110,8 @@ class NodeRecoveryTest : public ::testing::Test {
   const TempFolder folder_;
   cluster::CollectedLog log_;
   std::unique_ptr<cluster::NatsServer> server_ =
-      cluster::NatsServer::Start({.data_folder = folder_.path() + "/first"}).value();
+      cluster::NatsServer::Start({.data_folder = folder_.path() + "/first", .token = "common"})
+          .value();
 };
 
 TEST_F(NodeRecoveryTest, AnImportFillsALostStoreThatServesOnceTheLossIsAccepted) {

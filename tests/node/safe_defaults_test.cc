@@ -190,16 +190,28 @@ TEST_F(SafeDefaultsTest, ALocalServerWithoutATokenIsClosedOnceItsEarlierUsersHav
   EXPECT_FALSE(is_open());
 }
 
-TEST_F(SafeDefaultsTest, ASupervisedServerDemandsItsToken) {
-  const auto server = cluster::NatsServer::Start(
-                          {.data_folder = data_, .token = cluster::NatsServer::NewToken().value()})
-                          .value();
+TEST_F(SafeDefaultsTest, ASupervisedServerDemandsTheTokenOfItsFolder) {
+  auto server = cluster::NatsServer::Start({.data_folder = data_}).value();
   options_.allow_old_nats_server = true;
 
   options_.control_plane = "nats://127.0.0.1:" + std::to_string(server->port());
   EXPECT_EQ(ClusterNode::Start(options_).status().code(), absl::StatusCode::kPermissionDenied);
-  options_.control_plane = server->url();
+  options_.control_plane_credentials_file = data_ + "/nats-server.token";
   EXPECT_EQ(Add(*Start(), 5).value(), 5);
+  EXPECT_EQ(OpenPaths(data_), "");
+
+  const std::string url = server->url();
+  server->Stop();
+  server = cluster::NatsServer::Start({.data_folder = data_, .port = server->port()}).value();
+  EXPECT_EQ(server->url(), url);
+}
+
+TEST_F(SafeDefaultsTest, AServerOfAClusterIsRefusedWithoutACommonToken) {
+  const auto server = cluster::NatsServer::Start(
+      {.data_folder = data_,
+       .cluster = cluster::NatsServerCluster{.name = "c", .host = "127.0.0.1", .advertise = {}}});
+
+  EXPECT_THAT(server.status().ToString(), HasSubstr("would be open to all"));
 }
 
 TEST_F(SafeDefaultsTest, DataFoldersArePrivateAndOpenOnesAreClosed) {

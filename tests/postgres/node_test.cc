@@ -186,12 +186,16 @@ TEST_F(SeparateStoreTest, ASettingThatWouldHideStateIsRefusedWithTheCommandThatM
   const auto refused = [](const std::string& text) {
     return StatusIs(Code::kFailedPrecondition, HasSubstr(text));
   };
+  const auto shown = [this](const std::string& name) {
+    const std::string url = Plane(name);
+    return "nats://***" + url.substr(url.find('@'));
+  };
   ASSERT_THAT(Visit(On("with state", "")), IsOkAndHolds(1));
   ASSERT_THAT(Visit(On("with database", server->url())), IsOkAndHolds(1));
 
   EXPECT_THAT(Visit(On("with state", server->url() + "?schema=other")),
-              refused("quern migrate --cluster shop --from " + Plane("with state") + " --to"));
-  EXPECT_THAT(Visit(On("with database", "")), refused("--to " + Plane("with database")));
+              refused("quern migrate --cluster shop --from " + shown("with state") + " --to"));
+  EXPECT_THAT(Visit(On("with database", "")), refused("--to " + shown("with database")));
   EXPECT_THAT(Visit(On("with database", server->url() + "?schema=mistyped")),
               refused("schema quern)"));
 

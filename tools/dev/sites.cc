@@ -56,12 +56,8 @@ Sites::~Sites() {
 Status Sites::StartServers() {
   const std::string& data = plan_.data.empty() ? folder_ : plan_.data;
   for (const std::string& name : plan_.Sites()) {
-    const StatusOr<std::string> token = cluster::NatsServer::NewToken();
-    if (!token.ok()) return token.status();
-    auto server = cluster::NatsServer::Start({.data_folder = data + "/nats-" + name,
-                                              .name = name,
-                                              .sync_always = plan_.replicated,
-                                              .token = *token});
+    auto server = cluster::NatsServer::Start(
+        {.data_folder = data + "/nats-" + name, .name = name, .sync_always = plan_.replicated});
     if (!server.ok()) return server.status();
     servers_[name] = *std::move(server);
   }

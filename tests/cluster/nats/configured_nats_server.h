@@ -32,7 +32,8 @@ class ConfiguredNatsServer {
     std::filesystem::permissions(script, std::filesystem::perms::owner_all);
     auto started = NatsServer::Start({.data_folder = folder_.path() + "/data",
                                       .program = script,
-                                      .hang_timeout = std::chrono::hours(1)});
+                                      .hang_timeout = std::chrono::hours(1),
+                                      .insecure = true});
     EXPECT_TRUE(started.ok()) << started.status();
     if (started.ok()) server_ = *std::move(started);
   }

@@ -40,7 +40,7 @@ TEST(CompatNatsTest, ARecordOutlivesItsServer) {
                                            ADD_FAILURE() << event.detail << event.restarts;
                                          }})
                       .value();
-    EXPECT_EQ(server->url(), "nats://127.0.0.1:" + std::to_string(server->port()));
+    EXPECT_TRUE(server->url().ends_with("127.0.0.1:" + std::to_string(server->port())));
     EXPECT_TRUE(server->pid() > 0 && server->restarts() == 0 && NatsServer::Program().ok());
     auto plane = NatsControlPlane::Connect({.url = server->url(),
                                             .cluster = "compat",

@@ -62,7 +62,7 @@ class NatsDiscoveryTest : public IoTest {
 
   const TempFolder folder;
   std::unique_ptr<cluster::NatsServer> server =
-      cluster::NatsServer::Start({.data_folder = folder.path()}).value();
+      cluster::NatsServer::Start({.data_folder = folder.path(), .insecure = true}).value();
   std::vector<std::shared_ptr<Discovery>> providers;
 };
 
@@ -92,7 +92,9 @@ TEST_F(NatsDiscoveryTest, ContinuesAfterTheServerWasDown) {
   server.reset();
   Find(first).IgnoreError();  // the client may not have noticed yet
   EXPECT_THAT(Find(first), StatusIs(kUnavailable));
-  server = cluster::NatsServer::Start({.data_folder = folder.path(), .port = port}).value();
+  server =
+      cluster::NatsServer::Start({.data_folder = folder.path(), .port = port, .insecure = true})
+          .value();
   Add("shop", "127.0.0.1:2");
 
   EXPECT_THAT(FindAny(first), ElementsAre("127.0.0.1:2"));

@@ -7,11 +7,15 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
 
+#include <absl/strings/ascii.h>
+
+#include "quern/cluster/nats_server.h"
 #include "quern/runtime/clock.h"
 #include "quern/support/private_files.h"
 #include "quern/support/watched_process.h"
@@ -22,6 +26,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr const char* kLockFile = "/quern.lock";
+constexpr const char* kTokenFile = "/nats-server.token";
+constexpr size_t kTokenFileBytesMax = 256;
 constexpr off_t kRoomBytes = 1 << 20;
 // Time for a killed process to end, and for its server, which the kernel kills next.
 constexpr Duration kHolderPatience = 1s;
@@ -49,6 +55,18 @@ pid_t ReadHolder(int fd) {
   char text[16] = {};
   if (pread(fd, text, sizeof text - 1, 0) <= 0) return 0;
   return static_cast<pid_t>(std::strtol(text, nullptr, 10));
+}
+
+// Returns "" for a file that is damaged, or that another user may have written.
+std::string ReadOwnToken(const std::string& path) {
+  const support::Fd file(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
+  struct stat facts{};
+  if (fstat(file.get(), &facts) != 0 || facts.st_uid != geteuid()) return {};
+  std::string token(kTokenFileBytesMax, '\0');
+  token.resize(std::max<ssize_t>(read(file.get(), token.data(), token.size()), 0));
+  if (!token.ends_with('\n')) return {};
+  token.pop_back();
+  return std::ranges::all_of(token, absl::ascii_isalnum) ? token : "";
 }
 
 // Returns true if the file can grow and others can be created, or if that cannot be determined.
@@ -124,6 +142,21 @@ void DataFolder::Unlock() {
   // release the lock.
   if (lock_.get() >= 0) flock(lock_.get(), LOCK_UN);
   lock_ = support::Fd();
+}
+
+StatusOr<std::string> DataFolder::Token() const {
+  const std::string path = path_ + kTokenFile;
+  if (std::string kept = ReadOwnToken(path); !kept.empty()) return kept;
+  StatusOr<std::string> token = NatsServer::NewToken();
+  if (!token.ok()) return token;
+  unlink(path.c_str());
+  const support::Fd file(
+      open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, support::kPrivateFileMode));
+  if (!file.valid()) return CannotUse(path_, errno);
+  const std::string line = *token + "\n";
+  errno = ENOSPC;  // for a short write
+  if (std::cmp_equal(write(file.get(), line.data(), line.size()), line.size())) return token;
+  return CannotUse(path_, errno);
 }
 
 bool DataFolder::HasRoom() const { return CanGrow(lock_.get()); }

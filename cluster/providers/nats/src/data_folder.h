@@ -42,6 +42,9 @@ class DataFolder {
   const std::string& path() const { return path_; }
   int lock_fd() const { return lock_.get(); }  // for the server to inherit
 
+  // Returns the token of this folder's servers, which the first call generates. Fails as Lock().
+  StatusOr<std::string> Token() const;
+
   // Returns false if the disk is too full to save anything useful.
   bool HasRoom() const;
 

@@ -25,6 +25,20 @@ namespace {
 
 constexpr int kPortTries = 5;
 
+Status CheckAccess(const NatsServerOptions& options) {
+  if (!std::ranges::all_of(options.token, absl::ascii_isalnum)) {
+    return absl::InvalidArgumentError(
+        "nats-server: NatsServerOptions::token may have only letters and digits");
+  }
+  if (!options.cluster || !options.cluster->security.certificate_file.empty() ||
+      !options.token.empty() || options.insecure) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(
+      "nats-server: the servers of a cluster would be open to all: give them the same "
+      "NatsServerOptions::token, or certificates, or set `insecure`");
+}
+
 }  // namespace
 
 StatusOr<std::string> NatsServer::Program(const std::string& program) {
@@ -64,10 +78,7 @@ StatusOr<std::unique_ptr<NatsServer>> NatsServer::Start(NatsServerOptions option
       !valid.ok()) {
     return valid;
   }
-  if (!std::ranges::all_of(options.token, absl::ascii_isalnum)) {
-    return absl::InvalidArgumentError(
-        "nats-server: NatsServerOptions::token may have only letters and digits");
-  }
+  if (Status valid = CheckAccess(options); !valid.ok()) return valid;
   StatusOr<std::string> program = Program(options.program);
   if (!program.ok()) return program.status();
   Status status;
@@ -80,6 +91,11 @@ StatusOr<std::unique_ptr<NatsServer>> NatsServer::Start(NatsServerOptions option
     }
     StatusOr<DataFolder> folder = DataFolder::Lock(options.data_folder, *options.logger);
     if (!folder.ok()) return folder.status();
+    if (options.token.empty() && !options.cluster && !options.insecure) {
+      StatusOr<std::string> token = folder->Token();
+      if (!token.ok()) return token.status();
+      options.token = *std::move(token);
+    }
     std::unique_ptr<Supervisor> supervisor;
     try {
       supervisor = std::make_unique<Supervisor>(options, *program, port, *std::move(folder));

@@ -159,7 +159,8 @@ class NatsMembers::Impl {
                                       .program = *program,
                                       .restarts_max = std::numeric_limits<int>::max(),
                                       .logger = options_.logger,
-                                      .cluster = Routes()});
+                                      .cluster = Routes(),
+                                      .insecure = options_.insecure});
     if (!started.ok()) return Blaming("members", started.status());
     server_ = *std::move(started);
     auto contact = ServerContact::Start(SystemLogin(), own_->Name());

@@ -1,8 +1,7 @@
 // A nats-server with JetStream as a supervised child process, so that a first cluster needs no
 // administered broker.
 //
-//   auto server = NatsServer::Start(
-//       {.data_folder = "/tmp/demo/us-west", .token = NatsServer::NewToken().value()});
+//   auto server = NatsServer::Start({.data_folder = "/tmp/demo/us-west"});
 //   if (!server.ok()) return server.status();
 //   auto plane = NatsControlPlane::Connect({.url = (*server)->url(), .cluster = "us-west"});
 //
@@ -15,6 +14,10 @@
 //   - dies,
 //   - hangs: JetStream has not answered for hang_timeout (the server is killed first), or
 //   - refuses writes because its disk was full, as soon as there is space again.
+//
+// Clients must show a token, which url() contains, so keep that off command lines. Unless the options
+// give one, it is generated once and kept in the file nats-server.token of the data folder. Other
+// processes of the user can name that file as their credentials_file.
 //
 // A data folder serves one server at a time. A second Start() on it fails, also from another
 // process. A nats-server that was started by other means is not detected.
@@ -90,16 +93,19 @@ struct NatsServerOptions {
   // After serving for this long, the server has all of restarts_max available again.
   Duration restarts_forgotten_after = std::chrono::minutes(10);
   std::optional<NatsServerCluster> cluster = std::nullopt;
-  // Letters and digits that clients must show, as NatsServer::NewToken() returns them. Empty: every user of
-  // the machine can read and change the data through the port.
+  // Letters and digits that clients must show, as NatsServer::NewToken() returns them. Empty: that of the
+  // data folder. The servers of a `cluster` need a common one, or certificates.
   std::string token = {};
+  // Generates no token, so that every user of the machine can read and change the data through the port.
+  bool insecure = false;
 };
 
 class NatsServer {
  public:
   // Returns when the server is ready. Blocks the thread. The error message is one line that says
   // how to fix the problem.
-  //   INVALID_ARGUMENT    The token has another character than letters and digits.
+  //   INVALID_ARGUMENT    The token has another character than letters and digits, or a cluster
+  //                       would be open to all.
   //   NOT_FOUND           The program does not exist.
   //   ALREADY_EXISTS      The port is taken, or another server uses the data folder.
   //   RESOURCE_EXHAUSTED  The disk of the data folder is full.
@@ -120,7 +126,7 @@ class NatsServer {
   // Makes the server read its certificates again, within a fifth of hang_timeout.
   void Reload();
 
-  std::string url() const;  // "nats://127.0.0.1:21042", or "nats://TOKEN@127.0.0.1:21042"
+  std::string url() const;  // "nats://TOKEN@127.0.0.1:21042"
   uint16_t port() const;
   int pid() const;       // 0 while it is not running
   int restarts() const;  // so far
