@@ -214,6 +214,47 @@ TEST_F(SafeDefaultsTest, AServerOfAClusterIsRefusedWithoutACommonToken) {
   EXPECT_THAT(server.status().ToString(), HasSubstr("would be open to all"));
 }
 
+// The address 0.0.0.0 counts as beyond loopback, and yet leads to the test's own server.
+TEST_F(SafeDefaultsTest, ATokenOfNatsCrossesANetworkInClearTextOnlyOnRequest) {
+  const auto server = cluster::NatsServer::Start({.data_folder = data_, .token = "sesame"}).value();
+  const std::string address = "0.0.0.0:" + std::to_string(server->port());
+  options_.allow_old_nats_server = true;
+  ClusterNodeOptions with_file = options_;
+  with_file.control_plane = "nats://" + address;
+  std::ofstream(with_file.control_plane_credentials_file = folder_.path() + "/token") << "sesame";
+  options_.control_plane = "nats://sesame@" + address;
+
+  for (ClusterNodeOptions options : {options_, with_file}) {
+    EXPECT_THAT(ClusterNode::Start(options).status().ToString(),
+                HasSubstr("QUERN_ALLOW_CLEAR_TEXT_CREDENTIALS=yes"));
+    options.allow_clear_text_credentials = true;
+    EXPECT_EQ(ClusterNode::Start(options).status(), Status());
+  }
+}
+
+TEST_F(SafeDefaultsTest, OtherCredentialsDoNotCrossANetworkInClearText) {
+  const std::string file = folder_.path() + "/secret";
+  std::ofstream(file) << "key: sesame";
+  const remoting::Fd listener = remoting::ListenOn(Parsed("127.0.0.1:0")).value();
+  const std::string own = remoting::LocalAddress(listener.get()).ToString();
+  const std::string address = "0.0.0.0" + own.substr(own.find(':'));
+  ClusterNodeOptions etcd = options_;
+  etcd.control_plane = "etcd://shop:sesame@" + address;
+  ClusterNodeOptions websocket = options_;
+  websocket.listen = "ws://" + address + "/quern";
+  websocket.wire.websocket.token_file = file;
+  options_.otlp_endpoint = "http://" + address;
+  options_.otlp_headers_file = file;
+
+  for (const ClusterNodeOptions& options : {etcd, websocket, options_}) {
+    EXPECT_THAT(ClusterNode::Start(options).status().ToString(),
+                ::testing::AnyOf(HasSubstr("QUERN_ALLOW_CLEAR_TEXT_CREDENTIALS=yes"),
+                                 HasSubstr("built without")));
+  }
+  options_.insecure = true;
+  EXPECT_EQ(ClusterNode::Start(options_).status(), Status());
+}
+
 TEST_F(SafeDefaultsTest, DataFoldersArePrivateAndOpenOnesAreClosed) {
   for (const std::string plane : {"embedded", "local"}) {
     options_.control_plane = plane;

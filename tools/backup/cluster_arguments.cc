@@ -54,6 +54,7 @@ Status ClusterArguments::Complete() {
   if (owner.datacenter.empty() && !owner.global) owner.datacenter = node_.datacenter;
   if (access_.key_file.empty()) access_.key_file = node_.key_file;
   access_.insecure = node_.insecure;
+  access_.allow_clear_text = node_.insecure || node_.allow_clear_text_credentials;
   names_credentials_ = !access_.credentials_file.empty();
   access_.lease = node_.lease;
   access_.replicas = node_.replicas;

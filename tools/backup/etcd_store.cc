@@ -16,11 +16,11 @@ OpenedStore OpenEtcdStore(const StoreAddress& address, const StoreAccess& access
        .cluster = access.owner.Place(),
        .lease_ttl = cluster::kLeaseLengthMax,  // so that this process sweeps no lease
        .logger = access.logger,
-       .security = {
-           .ca_file = access.ca_file,
-           .certificate_file = access.certificate_file,
-           .private_key_file = access.private_key_file,
-           .credentials_file = address.takes_credentials() ? access.credentials_file : ""}});
+       .security = {.ca_file = access.ca_file,
+                    .certificate_file = access.certificate_file,
+                    .private_key_file = access.private_key_file,
+                    .credentials_file = address.takes_credentials() ? access.credentials_file : "",
+                    .allow_clear_text = access.allow_clear_text}});
   if (!plane.ok()) return plane.status();
   auto store = std::make_unique<PlaneStore>(address.ToString(), access.owner,
                                             std::string(cluster::kEtcdSnapshotCursor));

@@ -119,12 +119,13 @@ StatusOr<NatsRoute> FindRoute(const StoreAddress& address, const StoreAccess& ac
                      .members = *std::move(members)};
   }
   if (address.kind == StoreAddress::Kind::kNats) {
-    return NatsRoute{.url = address.text,
-                     .security = {.ca_file = access.ca_file,
-                                  .certificate_file = access.certificate_file,
-                                  .private_key_file = access.private_key_file,
-                                  .credentials_file =
-                                      address.takes_credentials() ? access.credentials_file : ""}};
+    return NatsRoute{
+        .url = address.text,
+        .security = {.ca_file = access.ca_file,
+                     .certificate_file = access.certificate_file,
+                     .private_key_file = access.private_key_file,
+                     .credentials_file = address.takes_credentials() ? access.credentials_file : "",
+                     .allow_clear_text = access.allow_clear_text}};
   }
   std::error_code ignored;
   if (must_exist && !std::filesystem::exists(address.text + "/jetstream", ignored)) {

@@ -33,6 +33,7 @@ struct StoreAccess {
   // As for a node of members://.
   std::string key_file = {};
   bool insecure = false;
+  bool allow_clear_text = false;  // for the credentials of NATS and etcd
 };
 
 // The settings of a node of members:// that concern its server.

@@ -90,10 +90,12 @@ StatusOr<std::vector<Plane>> PlanesOf(const ReplicasOptions& options) {
   const auto place = [&](const std::string& datacenter) {
     return datacenter.empty() ? cluster : cluster + "." + datacenter;
   };
-  const cluster::NatsSecurity own = {.ca_file = node->control_plane_ca_file,
-                                     .certificate_file = node->control_plane_certificate_file,
-                                     .private_key_file = node->control_plane_private_key_file,
-                                     .credentials_file = node->control_plane_credentials_file};
+  const cluster::NatsSecurity own = {
+      .ca_file = node->control_plane_ca_file,
+      .certificate_file = node->control_plane_certificate_file,
+      .private_key_file = node->control_plane_private_key_file,
+      .credentials_file = node->control_plane_credentials_file,
+      .allow_clear_text = node->insecure || node->allow_clear_text_credentials};
   const cluster::NatsSecurity global =
       Overlaid(own, {.ca_file = node->global_control_plane_ca_file,
                      .certificate_file = node->global_control_plane_certificate_file,

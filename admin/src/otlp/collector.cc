@@ -12,6 +12,7 @@
 #include <absl/strings/str_split.h>
 #include <absl/strings/strip.h>
 
+#include "quern/support/ip_address.h"
 #include "quern/support/url.h"
 #include "quern/version.h"
 
@@ -126,6 +127,19 @@ Status AddHeadersOfFile(const std::string& path, Collector& collector) {
   return absl::OkStatus();
 }
 
+Status CheckClearText(const OtlpOptions& options, const Collector& collector) {
+  const bool may_have_secrets = !options.headers.empty() || !options.headers_file.empty() ||
+                                absl::StrContains(collector.target, '?');
+  if (!may_have_secrets || collector.http.tls || options.allow_clear_text ||
+      support::IsLoopbackHost(collector.http.host)) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(
+      "endpoint: http would send its headers or its query to another machine in clear text: use "
+      "https, or accept that with QUERN_ALLOW_CLEAR_TEXT_CREDENTIALS=yes "
+      "(OtlpOptions::allow_clear_text)");
+}
+
 }  // namespace
 
 StatusOr<Collector> Collector::Of(const OtlpOptions& options) {
@@ -133,6 +147,7 @@ StatusOr<Collector> Collector::Of(const OtlpOptions& options) {
   collector.http.body_bytes_max = otlp_limits::kAnswerBytesMax;
   collector.http.ca_file = options.ca_file;
   if (Status valid = SetEndpoint(options, collector); !valid.ok()) return valid;
+  if (Status safe = CheckClearText(options, collector); !safe.ok()) return safe;
   collector.http.headers["host"] = collector.authority;
   collector.http.headers["user-agent"] = absl::StrCat(
       "Quern/", QUERN_VERSION_MAJOR, ".", QUERN_VERSION_MINOR, ".", QUERN_VERSION_PATCH);

@@ -16,11 +16,13 @@ constexpr Duration kDeliveryCheckEvery = std::chrono::milliseconds(2);
 
 StatusOr<std::unique_ptr<remoting::AsioIo>> StartIoFor(const remoting::Network::Options& options) {
   if (Status valid = options.wire.Validate(); !valid.ok()) return valid;
+  remoting::WebSocketOptions websocket = options.wire.websocket;
+  websocket.allow_clear_text |= options.security.insecure;
   return remoting::AsioIo::Start({.name = options.identity.node_id + "-io",
                                   .beyond_loopback = options.security.beyond_loopback(),
                                   .io_threads = options.wire.io_threads,
                                   .sockets = options.wire.sockets,
-                                  .websocket = options.wire.websocket});
+                                  .websocket = websocket});
 }
 
 void PublishUnsure(const remoting::UnsureMessages& messages, System& system, Logger& logger) {

@@ -233,13 +233,15 @@ void NetworkCarrierImpl::OnPeerReset(const Peer& peer) {
 }  // namespace
 
 remoting::AsioIo::Options IoOptionsFor(const TransportOptions& options) {
+  remoting::WebSocketOptions websocket = options.wire.websocket;
+  websocket.allow_clear_text |= options.security.insecure;
   // A member at rest sends a few packets per second, so polling would find nothing.
   return {.name = "quern-gossip",
           .spin = Duration::zero(),
           .beyond_loopback = options.beyond_loopback(),
           .io_threads = options.wire.io_threads,
           .sockets = options.wire.sockets,
-          .websocket = options.wire.websocket};
+          .websocket = websocket};
 }
 
 StatusOr<std::unique_ptr<NetworkCarrier>> NetworkCarrier::Start(const TransportOptions& options,

@@ -324,6 +324,10 @@ struct ClusterNodeOptions {
   std::vector<std::string> gone_members = {};
   // Serves from a store of the program's own that rejects the records by which a loss would show.
   bool allow_unaudited_store = false;
+
+  // Sends the passwords and tokens of NATS, etcd, ws:// and OTLP beyond loopback without TLS. `insecure`
+  // implies it. For PostgreSQL, name an `sslmode` in its URL.
+  bool allow_clear_text_credentials = false;
 };
 
 class ClusterNode {

@@ -58,6 +58,7 @@ class ControlPlaneSource {
     std::string region = {};         // for the store of a region
     bool allows_old_server = false;  // one that can lose acknowledged writes
     bool allows_memory = true;       // for acknowledged saves and durable queues
+    bool allows_clear_text = false;  // for credentials beyond loopback
 
     // Returns the namespace of its records.
     std::string Place() const {

@@ -57,7 +57,8 @@ class EtcdSource : public ControlPlaneSource {
          .security = {.ca_file = files.ca,
                       .certificate_file = files.certificate,
                       .private_key_file = files.private_key,
-                      .credentials_file = files.credentials}});
+                      .credentials_file = files.credentials,
+                      .allow_clear_text = options_.allows_clear_text}});
     if (!plane.ok()) return WithOptionNames(plane.status(), options_.option);
     return *std::move(plane);
   }

@@ -167,7 +167,8 @@ class NatsSource : public ControlPlaneSource {
     return {.ca_file = options_.files.ca,
             .certificate_file = options_.files.certificate,
             .private_key_file = options_.files.private_key,
-            .credentials_file = options_.files.credentials};
+            .credentials_file = options_.files.credentials,
+            .allow_clear_text = options_.allows_clear_text};
   }
 
   const Options options_;

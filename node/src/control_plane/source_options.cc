@@ -65,7 +65,8 @@ ControlPlaneSource::Options SourceOptionsOf(const ClusterNodeOptions& options, L
           .recovers = options.recover_control_plane,
           .guards = &guards,
           .allows_old_server = options.allow_old_nats_server,
-          .allows_memory = options.allow_memory_store || !IsService(options)};
+          .allows_memory = options.allow_memory_store || !IsService(options),
+          .allows_clear_text = options.insecure || options.allow_clear_text_credentials};
 }
 
 ControlPlaneSource::Options GlobalSourceOptionsOf(const ClusterNodeOptions& options, Logger& logger,

@@ -139,6 +139,8 @@ constexpr Setting kSettings[] = {
      "Operations of clients, each as ROLE OPERATION KIND"},
     {"insecure", kAs<YesOrNo, &Node::insecure>,
      "Allows other users and machines without keys or certificates"},
+    {"allow_clear_text_credentials", kAs<YesOrNo, &Node::allow_clear_text_credentials>,
+     "Sends passwords and tokens to other machines without TLS"},
     {"control_plane_ca_file", kAs<Path, &Node::control_plane_ca_file>,
      "Authorities of the NATS or etcd servers"},
     {"control_plane_certificate_file", kAs<Path, &Node::control_plane_certificate_file>,

@@ -15,6 +15,7 @@
 #include "quern/cluster/limits.h"
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/option_timeout.h"
+#include "quern/support/ip_address.h"
 #include "quern/support/url.h"
 
 namespace quern::internal {
@@ -168,6 +169,20 @@ Status CheckStop(const ClusterNodeOptions& options) {
   return cluster::CheckTimeout(OptionName("stop_handler_timeout"), options.stop_handler_timeout);
 }
 
+// The other nodes could not dial this one.
+Status CheckWebSocketToken(const ClusterNodeOptions& options) {
+  const remoting::WebSocketOptions& websocket = options.wire.websocket;
+  const support::Url dialled =
+      support::Url::Split(options.advertise.empty() ? options.listen : options.advertise);
+  if (websocket.token_file.empty() || websocket.allow_clear_text || dialled.scheme != "ws" ||
+      support::IsLoopbackHost(dialled.host)) {
+    return absl::OkStatus();
+  }
+  return Invalid("websocket.token_file",
+                 "ws:// would send the token to other machines in clear text: use wss://, or "
+                 "accept that with QUERN_ALLOW_CLEAR_TEXT_CREDENTIALS=yes");
+}
+
 // Fills in the defaults and the parsed values. CheckEachValue() has accepted the options.
 Status Complete(Settings& settings) {
   ClusterNodeOptions& options = settings.options;
@@ -189,11 +204,14 @@ Status Complete(Settings& settings) {
   if (options.system.name == SystemOptions().name) options.system.name = options.node;
   options.listen = *CompleteAddress("", options.listen);
   options.advertise = *CompleteAdvertised("", options.advertise);
+  options.wire.websocket.allow_clear_text |=
+      options.insecure || options.allow_clear_text_credentials;
   Status valid = CheckNames(options);
   valid.Update(CheckDatacenter(options));
   valid.Update(settings.security.Validate());
   valid.Update(CheckLease(options.lease, options.outage_max, "outage_max"));
   valid.Update(CheckStop(options));
+  valid.Update(CheckWebSocketToken(options));
   return WithOrigin(valid, options);
 }
 

@@ -99,6 +99,7 @@ Status Start(System& system, const ClusterNodeOptions& options, const OtelVariab
              admin::OtlpOptions otlp) {
   otlp.headers_file = options.otlp_headers_file;
   otlp.logger = &system.logger();
+  otlp.allow_clear_text = options.insecure || options.allow_clear_text_credentials;
   const auto exporter = admin::OtlpExporter::Start(std::move(otlp));
   if (!exporter.ok()) return exporter.status();
   Status started = StartTracing(system, {.exporter = *exporter, .sample = options.trace_sample});

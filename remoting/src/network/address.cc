@@ -13,6 +13,7 @@
 
 #include "connection/wire_convert.h"
 #include "quern/remoting/limits.h"
+#include "quern/support/ip_address.h"
 #include "quern/support/url.h"
 
 namespace quern::remoting {
@@ -164,19 +165,7 @@ std::string Address::HostAndPort() const {
   return (kind == Kind::kIpv6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
 }
 
-bool Address::IsLoopback() const {
-  switch (kind) {
-    case Kind::kIpv4:
-      return host.starts_with("127.");
-    case Kind::kIpv6:
-      return host == "::1" || host.starts_with("::ffff:127.");
-    case Kind::kName:
-      return host == "localhost";
-    case Kind::kUnix:
-      return false;
-  }
-  return false;
-}
+bool Address::IsLoopback() const { return kind != Kind::kUnix && support::IsLoopbackHost(host); }
 
 bool Address::IsWildcard() const {
   return (kind == Kind::kIpv4 && host == "0.0.0.0") || (kind == Kind::kIpv6 && host == "::");

@@ -100,6 +100,14 @@ TEST_F(NatsDiscoveryTest, ContinuesAfterTheServerWasDown) {
   EXPECT_THAT(FindAny(first), ElementsAre("127.0.0.1:2"));
 }
 
+// The address 0.0.0.0 counts as beyond loopback, and yet leads to the test's own server.
+TEST_F(NatsDiscoveryTest, ATokenCrossesANetworkInClearTextOnlyOnRequest) {
+  const std::string url = "nats://sesame@0.0.0.0:" + std::to_string(server->port());
+
+  EXPECT_THAT(FirstError({.url = url}), StatusIs(kUnavailable, HasSubstr("allow_clear_text")));
+  EXPECT_THAT(FirstError({.url = url, .allow_clear_text = true}), IsOk());
+}
+
 TEST_F(NatsDiscoveryTest, AServerThatHangsIsGivenUp) {
   Discovery& provider = Add("shop", "127.0.0.1:1");
   const int pid = server->pid();

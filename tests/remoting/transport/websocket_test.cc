@@ -21,7 +21,7 @@ constexpr char kPort[] = "web-1:80";
 class WebSocketTest : public SimulatedWebSockets {
  protected:
   WebSocketOptions Tokens(const std::string& name, const std::string& text) {
-    return {.token_file = WriteFile(folder_, name, text)};
+    return {.token_file = WriteFile(folder_, name, text), .allow_clear_text = true};
   }
 
   // Returns the status code with which the listener answers.
@@ -141,6 +141,15 @@ TEST_F(WebSocketTest, AChangedTokenFileAppliesToNewConnections) {
   EXPECT_EQ(AnswerTo(UpgradeText("/quern", "Authorization: Bearer next\r\n")), "503");
   Send(early, "still open");
   EXPECT_EQ(accepted_.at(0).received, "still open");
+}
+
+TEST_F(WebSocketTest, ATokenDoesNotCrossANetworkInClearText) {
+  ASSERT_THAT(Listen(kPort), IsOk());
+
+  const RecordedEnd& dialled = Dial(kUrl, {.token_file = WriteFile(folder_, "token", "sesame")});
+
+  EXPECT_THAT(dialled.status, StatusIs(StatusCode::kPermissionDenied, HasSubstr("clear text")));
+  EXPECT_TRUE(accepted_.empty());
 }
 
 TEST_F(WebSocketTest, AnUnusableTokenFileIsRefusedWithoutShowingAToken) {

@@ -45,6 +45,8 @@ struct OtlpOptions {
   Duration timeout = otlp_limits::kTimeoutDefault;
   Duration stop_timeout = otlp_limits::kStopTimeoutDefault;
   Logger* logger = nullptr;  // used until Stop() has returned; null: warnings to standard error
+  // Sends headers, or a query, by http beyond loopback. Otherwise that is refused, because they may be secrets.
+  bool allow_clear_text = false;
 };
 
 // Counts of spans.

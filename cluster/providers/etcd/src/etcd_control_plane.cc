@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -15,6 +16,7 @@
 #include "lease_sweeper.h"
 #include "quern/cluster/option_timeout.h"
 #include "quern/remoting/asio_io.h"
+#include "quern/support/ip_address.h"
 
 namespace quern::cluster {
 namespace {
@@ -52,6 +54,17 @@ Status CheckFiles(const EtcdSecurity& security, const EtcdUrl& url) {
     }
   }
   return url.tls ? StartTlsClient(security, url.endpoints.front().host).status() : absl::OkStatus();
+}
+
+Status CheckClearText(const EtcdSecurity& security, const EtcdUrl& url) {
+  const bool has_credentials = url.credentials || !security.credentials_file.empty();
+  if (!has_credentials || url.tls || security.allow_clear_text ||
+      std::ranges::all_of(url.endpoints, support::IsLoopbackHost, &EtcdEndpoint::host)) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(
+      "etcd:// would send the password to other machines in clear text: use etcds://, or accept "
+      "that with QUERN_ALLOW_CLEAR_TEXT_CREDENTIALS=yes (EtcdSecurity::allow_clear_text)");
 }
 
 // The thread is shared with the handles, because they may outlive the plane. It has stopped by
@@ -225,6 +238,7 @@ StatusOr<std::unique_ptr<EtcdControlPlane>> EtcdControlPlane::Connect(
               !security.private_key_file.empty();
   if (Status valid = CheckOptions(options, *url); !valid.ok()) return valid;
   if (Status valid = CheckFiles(security, *url); !valid.ok()) return valid;
+  if (Status safe = CheckClearText(security, *url); !safe.ok()) return safe;
   auto io = remoting::AsioIo::Start(
       {.name = "quern-etcd", .spin = Duration::zero(), .beyond_loopback = true});
   if (!io.ok()) return io.status();

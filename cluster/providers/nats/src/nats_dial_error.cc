@@ -148,6 +148,13 @@ Status ExplainFailedDial(const FailedDial& dial) {
                                     "for HTTP or WebSockets, or it waits for TLS (then set "
                                     "handshake_first: auto in the tls block of its configuration)");
     case NATS_SECURE_CONNECTION_WANTED:
+      if (dial.protects_credentials) {
+        return absl::PermissionDeniedError(
+            dial.server +
+            " offers no TLS, so the credentials would cross the network in clear text: configure a "
+            "certificate at the server, without allow_non_tls, or accept that with "
+            "QUERN_ALLOW_CLEAR_TEXT_CREDENTIALS=yes (NatsSecurity::allow_clear_text)");
+      }
       return absl::UnavailableError(
           dial.server +
           " offers no TLS, and tls:// in the url or the control plane's ca_file demands it: "

@@ -16,11 +16,12 @@ namespace quern::cluster {
 struct FailedDial {
   std::string server;  // host and port
   natsStatus status = NATS_OK;
-  std::string words;             // of the client library
-  int alert = 0;                 // with which the server refused TLS (TlsWatch)
-  bool has_certificate = false;  // a client certificate was configured
-  std::string credentials = {};  // names those that were shown; empty: none
-  std::string refusal = {};      // the result of ReadRefusal()
+  std::string words;                  // of the client library
+  int alert = 0;                      // with which the server refused TLS (TlsWatch)
+  bool has_certificate = false;       // a client certificate was configured
+  std::string credentials = {};       // names those that were shown; empty: none
+  std::string refusal = {};           // the result of ReadRefusal()
+  bool protects_credentials = false;  // only they have demanded TLS
 };
 
 // Returns true if the server may have sent a reason that the client library has lost. It discards
@@ -29,8 +30,8 @@ struct FailedDial {
 bool MayHideRefusal(const FailedDial& dial);
 
 // Returns the reason.
-//   PERMISSION_DENIED  The server refuses the credentials or the client's certificate, or asks for
-//                      them in vain.
+//   PERMISSION_DENIED  The server refuses the credentials or the client's certificate, asks for
+//                      them in vain, or has no TLS for them.
 //   UNAVAILABLE        All other cases.
 Status ExplainFailedDial(const FailedDial& dial);
 

@@ -23,7 +23,9 @@
 #include "quern/runtime/internal/start_thread.h"
 #include "quern/support/backoff.h"
 #include "quern/support/fd.h"
+#include "quern/support/ip_address.h"
 #include "quern/support/nats_connect.h"
+#include "quern/support/url.h"
 #include "security_files.h"
 
 namespace quern::cluster {
@@ -225,14 +227,15 @@ bool NatsDialer::FindNearer(natsConnection* connection) {
 
 // A server that is cut off from the others of its cluster still greets.
 bool NatsDialer::Serves(const support::NatsUrl& url) {
-  StatusOr<SecurityFiles> files = SecurityFiles::Read(security_, clock_.WallNow());
   const StatusOr<std::vector<std::string>> addresses = lookup_.Find(url.host_port);
-  if (!files.ok() || !addresses.ok()) return false;
-  const auto configure = [&](natsOptions* options) {
-    const natsStatus s = Configure(options);
-    return s == NATS_OK ? files->SetOn(options) : s;
-  };
+  if (!addresses.ok()) return false;
   for (const std::string& address : *addresses) {
+    StatusOr<SecurityFiles> files = SecurityFiles::Read(SecurityAt(address), clock_.WallNow());
+    if (!files.ok()) return false;
+    const auto configure = [&](natsOptions* options) {
+      const natsStatus s = Configure(options);
+      return s == NATS_OK ? files->SetOn(options) : s;
+    };
     const support::NatsAttempt attempt =
         support::ConnectToNats(url, address, clock_, kNatsLoginTimeout, configure);
     if (attempt.status != NATS_OK) continue;
@@ -291,7 +294,8 @@ StatusOr<NatsLink> NatsDialer::Dial(const support::NatsUrl& url) {
 }
 
 StatusOr<NatsLink> NatsDialer::DialAt(const support::NatsUrl& url, const std::string& address) {
-  StatusOr<SecurityFiles> files = SecurityFiles::Read(security_, clock_.WallNow());
+  const NatsSecurity security = SecurityAt(address);
+  StatusOr<SecurityFiles> files = SecurityFiles::Read(security, clock_.WallNow());
   if (!files.ok()) return files.status();
   auto closure = std::make_unique<Closure<Shared>>(Closure<Shared>{shared_, ++last_id_});
   const auto configure = [&](natsOptions* options) {
@@ -314,11 +318,22 @@ StatusOr<NatsLink> NatsDialer::DialAt(const support::NatsUrl& url, const std::st
                   .words = attempt.words,
                   .alert = attempt.alert,
                   .has_certificate = !security_.certificate_file.empty(),
-                  .credentials = Credentials()};
+                  .credentials = Credentials(),
+                  .protects_credentials = security.tls != security_.tls};
   // A refusal comes at once. A server that hangs is not waited for a second time.
   const bool prompt = clock_.Now() - began < std::chrono::milliseconds(kNatsDialTimeoutMs / 2);
   if (prompt && MayHideRefusal(dial)) dial.refusal = ReadRefusal(address, kNatsGreetingTimeout);
   return ExplainFailedDial(dial);
+}
+
+// The library compares this demand with the greeting before it logs in (nats.c 3.4.1, conn.c,
+// _checkForSecure).
+NatsSecurity NatsDialer::SecurityAt(const std::string& address) const {
+  NatsSecurity security = security_;
+  const bool has_tls = !security.ca_file.empty() || !security.certificate_file.empty();
+  security.tls |= !has_tls && !security.allow_clear_text && !Credentials().empty() &&
+                  !support::IsLoopbackHost(support::Url::Split(address).host);
+  return security;
 }
 
 bool NatsDialer::IsClosing() const {

@@ -73,6 +73,8 @@ class NatsDialer {
   bool Serves(const support::NatsUrl& url);
   StatusOr<NatsLink> Dial(const support::NatsUrl& url);
   StatusOr<NatsLink> DialAt(const support::NatsUrl& url, const std::string& address);
+  // Returns security_, with TLS if the credentials would otherwise cross a network to `address`.
+  NatsSecurity SecurityAt(const std::string& address) const;
   bool IsClosing() const;
   // Says in words which credentials are shown to the servers; empty: none.
   std::string Credentials() const;

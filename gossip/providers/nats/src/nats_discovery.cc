@@ -17,6 +17,7 @@
 #include "quern/remoting/internal/host_lookup.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/random.h"
+#include "quern/support/ip_address.h"
 #include "quern/support/nats_connect.h"
 #include "quern/support/nats_url.h"
 #include "quern/support/url.h"
@@ -64,9 +65,10 @@ Status DialError(const std::string& server, natsStatus status, const std::string
       return absl::PermissionDeniedError(
           failed + "it refuses the login; check the credentials in url or credentials_file");
     case NATS_SECURE_CONNECTION_WANTED:
-      return absl::UnavailableError(failed +
-                                    "it offers no TLS, which tls:// or ca_file demands; a server "
-                                    "with allow_non_tls counts as such");
+      return absl::UnavailableError(
+          failed +
+          "it offers no TLS, which tls:// or ca_file demands; a server with allow_non_tls counts "
+          "as such. Beyond loopback credentials demand it too, unless allow_clear_text is set");
     case NATS_SSL_ERROR:
       // The library found no error of OpenSSL, because the socket failed or the time was over.
       if (cause.ends_with("(null)")) {
@@ -146,6 +148,8 @@ class NatsRendezvous {
       return absl::InvalidArgumentError("cannot read the credentials_file " + file + ": " + why);
     }
     tls_ = servers->tls() || !options.ca_file.empty();
+    protects_credentials_ = !options.allow_clear_text &&
+                            (servers->has_credentials() || !options.credentials_file.empty());
     options_ = options;
     natsOptions* trial = nullptr;
     natsStatus status = natsOptions_Create(&trial);
@@ -243,9 +247,11 @@ class NatsRendezvous {
   }
 
   support::NatsAttempt ConnectTo(const support::NatsUrl& server, const std::string& address) {
+    const bool tls = tls_ || (protects_credentials_ &&
+                              !support::IsLoopbackHost(support::Url::Split(address).host));
     support::NatsAttempt attempt = support::ConnectToNats(
         server, address, SystemClock(), TimeoutOf(options_),
-        [this](natsOptions* settings) { return Configure(options_, tls_, settings); });
+        [&](natsOptions* settings) { return Configure(options_, tls, settings); });
     connection_ = std::move(attempt.connection);
     if (attempt.status != NATS_OK) return attempt;
     attempt.status = Listen();
@@ -283,6 +289,7 @@ class NatsRendezvous {
   std::vector<support::NatsUrl> servers_;
   NatsDiscoveryOptions options_;
   bool tls_ = false;
+  bool protects_credentials_ = false;  // by TLS beyond loopback
   remoting::HostLookup lookup_;
   support::NatsPtr<natsConnection> connection_;
   support::NatsPtr<natsSubscription> questions_;

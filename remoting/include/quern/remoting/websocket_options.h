@@ -23,6 +23,8 @@ struct WebSocketOptions {
   // If set, a listener opens no port: an HTTP server of the program, which shares this object,
   // hands over its connections (websocket_mount.h).
   std::shared_ptr<WebSocketMount> mount{};
+  // Sends the token by ws:// beyond loopback. Otherwise such a dial is refused. `insecure` implies it.
+  bool allow_clear_text = false;
 };
 
 }  // namespace quern::remoting

@@ -120,6 +120,13 @@ StatusOr<std::unique_ptr<Listener>> WebSocketTransport::Listen(const std::string
 StatusOr<WebSocketConnection::Layers> WebSocketTransport::ClientLayers(const Address& url) {
   auto* const tls = url.scheme == Address::Scheme::kWss ? &client_tls_ : nullptr;
   if (const Status ready = Prepare(tls); !ready.ok()) return Cannot("reach", url.ToString(), ready);
+  if (tls == nullptr && !tokens_->empty() && !url.IsLoopback() && !files().allow_clear_text) {
+    return Cannot("reach", url.ToString(),
+                  absl::PermissionDeniedError(
+                      "ws:// would send the token of websocket.token_file in clear text: use "
+                      "wss://, or accept that with QUERN_ALLOW_CLEAR_TEXT_CREDENTIALS=yes "
+                      "(WebSocketOptions::allow_clear_text)"));
+  }
   return WebSocketConnection::Layers{
       .websocket = layers_->NewClient(
           {.host = HostHeader(url), .path = url.path, .authorization = tokens_->Authorization()}),

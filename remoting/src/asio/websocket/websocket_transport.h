@@ -1,8 +1,9 @@
 // A Transport that adds ws:// and wss:// addresses to another one, which carries the bytes. All
 // other addresses, and their streams, are those of the transport below.
 //
-// Connect() fails as that of the transport below, as the handshake of a WebSocketConnection, and
-// with INVALID_ARGUMENT for a file that cannot be used. Executor only.
+// Connect() fails as that of the transport below, as the handshake of a WebSocketConnection, with
+// INVALID_ARGUMENT for a file that cannot be used, and with PERMISSION_DENIED if the token would cross a
+// network in clear text. Executor only.
 
 #ifndef QUERN_REMOTING_SRC_ASIO_WEBSOCKET_WEBSOCKET_TRANSPORT_H_
 #define QUERN_REMOTING_SRC_ASIO_WEBSOCKET_WEBSOCKET_TRANSPORT_H_

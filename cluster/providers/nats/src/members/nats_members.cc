@@ -85,8 +85,10 @@ class NatsMembers::Impl {
 
  private:
   NatsClient::Options SystemLogin() const {
+    NatsSecurity own = security();
+    own.allow_clear_text = options_.insecure;
     return {.url = "nats://system:" + system_password_ + "@" + own_->address.HostAndPort(),
-            .security = security(),
+            .security = std::move(own),
             .logger = &NullLogger()};
   }
 

@@ -40,6 +40,8 @@ struct EtcdSecurity {
   std::string certificate_file = {};
   std::string private_key_file = {};
   std::string credentials_file = {};  // one line, USER:PASSWORD, if the url has none
+  // Sends credentials beyond loopback without TLS. Otherwise Connect() refuses that.
+  bool allow_clear_text = false;
 };
 
 struct EtcdControlPlaneOptions {
@@ -66,8 +68,9 @@ class EtcdControlPlane : public ControlPlane {
   //                        certificate is not trusted. Returned once each endpoint has been tried.
   //   UNAVAILABLE          No endpoint answered within connect_timeout; the message has the reason
   //                        of each.
-  //   FAILED_PRECONDITION  The endpoints belong to different clusters of etcd; or TLS is needed, and
-  //                        Quern was built without it.
+  //   FAILED_PRECONDITION  The endpoints belong to different clusters of etcd; the credentials
+  //                        would cross a network in clear text; or TLS is needed, and Quern was
+  //                        built without it.
   static StatusOr<std::unique_ptr<EtcdControlPlane>> Connect(EtcdControlPlaneOptions options);
 
   // Returns `url` without credentials and with all ports, for logs. INVALID_ARGUMENT as Connect().

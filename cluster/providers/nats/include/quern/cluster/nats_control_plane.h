@@ -60,6 +60,8 @@ struct NatsSecurity {
   // The credentials, if the url has none. Either a .creds file, which holds a JWT and its seed, or
   // one line with USER:PASSWORD or a token. Blanks around the line are ignored.
   std::string credentials_file = {};
+  // Sends credentials to a server beyond loopback that has no TLS. Otherwise such a server is refused.
+  bool allow_clear_text = false;
 };
 
 struct NatsControlPlaneOptions {
@@ -96,8 +98,8 @@ class NatsControlPlane : public ControlPlane {
   // Connects and creates missing buckets; several nodes may do so at once. Retries while the server
   // starts. Blocks the thread.
   //   INVALID_ARGUMENT     An option or a file that it names is invalid; the message names both.
-  //   PERMISSION_DENIED    A server refuses the credentials or the client's certificate, or asks
-  //                        for them in vain. Returned at once.
+  //   PERMISSION_DENIED    A server refuses the credentials or the client's certificate, asks for
+  //                        them in vain, or has no TLS for them. Returned at once.
   //   UNAVAILABLE          No server with JetStream answered within connect_timeout.
   //   FAILED_PRECONDITION  A bucket exists with a configuration that would lose records, or the url
   //                        names single servers that have different data.

@@ -27,6 +27,8 @@ struct NatsDiscoveryOptions {
   std::string credentials_file{};        // a .creds file of NATS
   std::string ca_file{};                 // the authorities of the server's certificate
   Duration connect_timeout = std::chrono::seconds(2);
+  // Sends credentials to a server beyond loopback that has no TLS. Otherwise such a server is refused.
+  bool allow_clear_text = false;
 };
 
 std::shared_ptr<Discovery> NatsDiscovery(NatsDiscoveryOptions options);
