@@ -30,7 +30,7 @@ def find_programs() -> pathlib.Path:
 
 
 def url_of(*servers: PostgresServer) -> str:
-    return f"postgres://{ROLE}@{','.join(f'{server.address}:5432' for server in servers)}/{ROLE}"
+    return f"postgres://{ROLE}@{','.join(f'{server.address}:5432' for server in servers)}/{ROLE}?sslmode=disable"
 
 
 class PostgresServer:

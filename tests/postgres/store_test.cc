@@ -219,6 +219,33 @@ TEST(PostgresStoreTest, WhatItCannotUseIsRefusedWithItsCause) {
   EXPECT_THAT(open(""), StatusIs(Code::kFailedPrecondition, HasSubstr("newer version")));
 }
 
+// The address 0.0.0.0 counts as beyond loopback, and yet leads to the test's own server.
+TEST(PostgresStoreTest, BeyondLoopbackAServerWithoutTlsNeedsAnSslmode) {
+  Server server;
+  const std::string url = server->url("0.0.0.0:" + std::to_string(server->port()));
+
+  EXPECT_THAT(PostgresStateStore::Open({.url = url, .timeout = 1ms}).status(),
+              StatusIs(Code::kUnavailable, HasSubstr("sslmode=disable")));
+  EXPECT_THAT(PostgresStateStore::Open({.url = url + "?sslmode=disable"}).status(), IsOk());
+}
+
+TEST(PostgresStoreTest, TheDefaultOfTlsReplacesNoChoiceAndCoversAServiceFile) {
+  const TempFolder folder;
+  const std::string file = folder.path() + "/services";
+  std::ofstream(file) << "[far]\nhost=0.0.0.0\n[strict]\nhost=0.0.0.0\nsslmode=verify-full\n";
+  setenv("PGSERVICEFILE", file.c_str(), 1);
+  const auto mode = [](const std::string& rest) {
+    return Address::Parse({.url = "postgres://" + rest}).value().parameters["sslmode"];
+  };
+
+  for (const char* rest : {"localhost,0.0.0.0/a", "localhost?hostaddr=0.0.0.0", "?service=far"})
+    EXPECT_EQ(mode(rest), "require") << rest;
+  for (const char* rest : {"/a", "127.0.0.1,[::1]/a", "%2Frun/a", "?service=strict"})
+    EXPECT_EQ(mode(rest), "") << rest;
+  EXPECT_EQ(mode("0.0.0.0?sslmode=prefer"), "prefer");
+  unsetenv("PGSERVICEFILE");
+}
+
 TEST(PostgresStoreTest, NoErrorHasThePassword) {
   Server server;
   const std::string host = "@" + server.address() + "/postgres";

@@ -58,7 +58,7 @@ FENCES = (
 )
 
 # A program that links only quern::runtime needs neither OpenSSL nor protobuf, so the runtime uses only the target quern::support.
-RUNTIME_FENCE = r"^openssl/|^google/protobuf/|\.pb\.h$|^quern/support/(?!(?:alarm|backoff|cause|fd|futex|lifetime|little_endian|private_files|scoped_executor|steady_cond_var|url|whole_number)\.h$)"
+RUNTIME_FENCE = r"^openssl/|^google/protobuf/|\.pb\.h$|^quern/support/(?!(?:alarm|backoff|cause|fd|futex|ip_address|lifetime|little_endian|private_files|scoped_executor|steady_cond_var|url|whole_number)\.h$)"
 
 # Types that no public header shows.
 PUBLIC_FENCE = r"^boost/|^zstd|^nats/|^nats\.h$|^sqlite3\.h$|^openssl/|^google/protobuf/|\.pb\.h$"

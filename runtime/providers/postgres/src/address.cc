@@ -14,6 +14,8 @@
 #include <absl/strings/strip.h>
 #include <libpq-fe.h>
 
+#include "login.h"
+#include "quern/support/ip_address.h"
 #include "quern/support/url.h"
 
 namespace quern::postgres {
@@ -76,16 +78,47 @@ Status Explain(const std::string& url, const char* error) {
                                     "\" of the URL");
 }
 
+// Returns the options that have a value, and frees them all. `options` may be null.
+Address::Parameters TakeOptions(PQconninfoOption* options) {
+  Address::Parameters parameters;
+  for (const auto* option = options; option != nullptr && option->keyword != nullptr; ++option) {
+    if (option->val != nullptr) parameters[option->keyword] = option->val;
+  }
+  PQconninfoFree(options);
+  return parameters;
+}
+
 Status ReadParameters(const std::string& url, Address& address) {
   char* error = nullptr;
-  const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> parsed(
-      PQconninfoParse(url.c_str(), &error), PQconninfoFree);
+  PQconninfoOption* const parsed = PQconninfoParse(url.c_str(), &error);
   const std::unique_ptr<char, void (*)(void*)> error_owner(error, PQfreemem);
   if (parsed == nullptr) return Explain(url, error);
-  for (const PQconninfoOption* option = parsed.get(); option->keyword != nullptr; ++option) {
-    if (option->val != nullptr) address.parameters[option->keyword] = option->val;
-  }
+  address.parameters = TakeOptions(parsed);
   return absl::OkStatus();
+}
+
+// Adds what libpq takes from its variables, a service file and its defaults. Only a connection shows that, so
+// an invalid value ends one before it has a socket (fe-connect.c, PQconnectStartParams).
+Address::Parameters Completed(Address::Parameters given) {
+  given["target_session_attrs"] = "none";
+  const std::unique_ptr<PGconn, void (*)(PGconn*)> connection(
+      ConnectWith(given, PQconnectStartParams), PQfinish);
+  return TakeOptions(PQconninfo(connection.get()));
+}
+
+// Returns true if libpq's default, `prefer`, would fall back to clear text on a network.
+bool NeedsTls(const Address::Parameters& given) {
+  const auto named = given.find("sslmode");
+  if (named != given.end() && !named->second.empty()) return false;
+  if (std::getenv("PGSSLMODE") != nullptr) return false;
+  Address::Parameters all = Completed(given);
+  if (all["sslmode"] != "prefer") return false;
+  const std::vector<std::string> hosts =
+      absl::StrSplit(all["host"] + "," + all["hostaddr"], ',', absl::SkipEmpty());
+  return std::ranges::any_of(hosts, [](const std::string& host) {
+    const bool is_socket = host.starts_with('/') || host.starts_with('@');
+    return !is_socket && !support::IsLoopbackHost(host);
+  });
 }
 
 // Returns the parameters for each host, or nothing if libpq needs its own lists or order.
@@ -133,6 +166,8 @@ StatusOr<Address> Address::Parse(const PostgresStateStoreOptions& options) {
   Address address{.parameters = {}, .schema = options.schema, .connections = options.connections};
   const std::string url = "postgresql://" + TakeOwnParameters(std::string(rest), address);
   if (Status read = ReadParameters(url, address); !read.ok()) return read;
+  address.has_default_tls = NeedsTls(address.parameters);
+  if (address.has_default_tls) address.parameters["sslmode"] = "require";
   address.has_default_connect_timeout = !address.parameters.contains("connect_timeout") &&
                                         std::getenv("PGCONNECT_TIMEOUT") == nullptr;
   address.checks_writable = !OnePerHost(address.parameters).empty() &&

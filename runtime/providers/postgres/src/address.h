@@ -38,6 +38,7 @@ struct Address {
   int connections = 0;
   bool has_default_connect_timeout = false;
   bool checks_writable = false;  // Connection::Open() refuses a read-only server in place of libpq
+  bool has_default_tls = false;  // sslmode is `require` because a host is beyond loopback
   // A connection may outlive its address.
   std::shared_ptr<SharedByConnections> shared = std::make_shared<SharedByConnections>();
 };

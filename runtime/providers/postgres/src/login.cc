@@ -6,6 +6,7 @@
 #include <chrono>
 #include <vector>
 
+#include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
@@ -38,7 +39,8 @@ bool AwaitLogin(PGconn* connection, absl::FunctionRef<Duration()> patience) {
   return true;
 }
 
-// Calls PQconnectdbParams() or PQconnectStartParams().
+}  // namespace
+
 PGconn* ConnectWith(const Address::Parameters& parameters, decltype(&PQconnectdbParams) connect) {
   std::vector<const char*> names;
   std::vector<const char*> values;
@@ -50,8 +52,6 @@ PGconn* ConnectWith(const Address::Parameters& parameters, decltype(&PQconnectdb
   values.push_back(nullptr);
   return connect(names.data(), values.data(), /*expand_dbname=*/0);
 }
-
-}  // namespace
 
 std::string OneLine(const char* text) {
   return absl::StrJoin(absl::StrSplit(text, absl::ByAnyChar(" \t\n"), absl::SkipEmpty()), " ");
@@ -92,7 +92,13 @@ Status LogIn(const Address& address, absl::FunctionRef<Duration()> patience,
     address.shared->has_slow_login = false;
     if (is_connected) return absl::OkStatus();
   }
-  return absl::UnavailableError(absl::StrJoin(errors, " "));
+  std::string error = absl::StrJoin(errors, " ");
+  if (address.has_default_tls && absl::StrContains(error, "SSL")) {
+    error +=
+        "; beyond loopback the default is sslmode=require: give the server a certificate, or "
+        "accept clear text with ?sslmode=disable in the URL";
+  }
+  return absl::UnavailableError(error);
 }
 
 }  // namespace quern::postgres

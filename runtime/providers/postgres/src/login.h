@@ -22,6 +22,9 @@ Status LogIn(const Address& address, absl::FunctionRef<Duration()> patience,
 // Returns a message of libpq on one line.
 std::string OneLine(const char* text);
 
+// Calls PQconnectdbParams() or PQconnectStartParams().
+PGconn* ConnectWith(const Address::Parameters& parameters, decltype(&PQconnectdbParams) connect);
+
 }  // namespace quern::postgres
 
 #endif  // QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_LOGIN_H_
