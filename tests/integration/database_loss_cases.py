@@ -73,7 +73,7 @@ def go_back(cluster: PostgresCluster, copied: float, end_database: Step, start_c
 @case(quick=False)
 def lagging_standby_promoted(stage: Stage) -> None:
     """The primary loses its power, and a standby that lacks the last 30 s is promoted."""
-    cluster = PostgresCluster(stage, WRITABLE, standby="async")
+    cluster = PostgresCluster(stage, WRITABLE, "QUERN_ALLOW_ASYNCHRONOUS_STANDBYS=yes", standby="async")
     copied = time.monotonic()
     position = cluster.primary.sql("SELECT pg_current_wal_flush_lsn()")
     cluster.wait(lambda: cluster.standby.sql(f"SELECT pg_last_wal_receive_lsn() >= '{position}'") == "t", START, "the standby follows")

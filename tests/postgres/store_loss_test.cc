@@ -120,7 +120,7 @@ class StoreLossTest : public ::testing::Test {
   ClusterNodeOptions options_;
 };
 
-TEST_F(StoreLossTest, ALaggingStandbyIsReportedAndItsPromotionIsALossOnAllNodes) {
+TEST_F(StoreLossTest, ALaggingStandbyIsRefusedAndItsPromotionIsALossOnAllNodes) {
   Server primary;
   Server standby({}, &primary);
   primary.Await("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'", "1");
@@ -128,6 +128,9 @@ TEST_F(StoreLossTest, ALaggingStandbyIsReportedAndItsPromotionIsALossOnAllNodes)
             "");
   options_.state_store =
       "postgres://app:pw@" + primary.address() + "," + standby.address() + "/postgres";
+  EXPECT_THAT(Visit("old"),
+              StatusIs(Code::kFailedPrecondition, HasSubstr("ASYNCHRONOUS_STANDBYS")));
+  options_.allow_asynchronous_standbys = true;
   const Node first = Start();
   EXPECT_EQ(StandbyRisks(*first), 1);
   ASSERT_THAT(Count(*first, "old"), IsOkAndHolds(1));
@@ -144,6 +147,35 @@ TEST_F(StoreLossTest, ALaggingStandbyIsReportedAndItsPromotionIsALossOnAllNodes)
   EXPECT_EQ(AcceptLosses(*second), "state_store");
   for (const char* key : {"new", "a", "b", "c"}) EXPECT_THAT(Count(*first, key), IsOkAndHolds(1));
   EXPECT_THAT(Count(*first, "old"), IsOkAndHolds(2));
+}
+
+TEST_F(StoreLossTest, SavesFailWhileARunningServerCanLoseThem) {
+  Server primary;
+  options_.state_store = primary->url();
+  options_.kinds = {KindOf<Sum>({.state_timeout = 1s})};
+  const Node node = Start();
+  const auto await_save = [&](const char* outcome) {
+    const Time deadline = SystemClock().Now() + kPatience;
+    std::string last;
+    while (last.find(outcome) == last.npos && SystemClock().Now() < deadline)
+      last = node->Grain<SumApi>("a").Ask(int64_t{1}, kPatience).status().ToString();
+    EXPECT_THAT(last, HasSubstr(outcome));
+  };
+  const auto set = [&](const std::string& setting) {
+    EXPECT_EQ(primary.Sql("ALTER SYSTEM SET " + setting), "");
+    EXPECT_EQ(primary.Sql("SELECT pg_reload_conf()"), "t");
+  };
+  await_save("OK");
+
+  set("fsync = off");
+  await_save("fsync = on");
+  set("fsync = on");
+  await_save("OK");
+
+  const Server standby({}, &primary);
+  await_save("none of its standbys is synchronous");
+  set("synchronous_standby_names = '*'");
+  await_save("OK");
 }
 
 TEST_F(StoreLossTest, ASynchronousFailoverIsNoLoss) {

@@ -328,6 +328,9 @@ struct ClusterNodeOptions {
   // Sends the passwords and tokens of NATS, etcd, ws:// and OTLP beyond loopback without TLS. `insecure`
   // implies it. For PostgreSQL, name an `sslmode` in its URL.
   bool allow_clear_text_credentials = false;
+  // Uses a PostgreSQL that has standbys of which none is synchronous, so that a failover can lose
+  // acknowledged saves.
+  bool allow_asynchronous_standbys = false;
 };
 
 class ClusterNode {

@@ -190,6 +190,8 @@ constexpr Setting kSettings[] = {
      "Starts on a nats-server that can lose writes in a power failure"},
     {"allow_unsynced_database", kAs<YesOrNo, &Node::allow_unsynced_database>,
      "Starts on a PostgreSQL with fsync off"},
+    {"allow_asynchronous_standbys", kAs<YesOrNo, &Node::allow_asynchronous_standbys>,
+     "Uses a PostgreSQL whose failover can lose acknowledged saves"},
     {"allow_memory_store", kAs<YesOrNo, &Node::allow_memory_store>,
      "Without a data folder, embedded saves into memory"},
     {"gossip.profile", kAs<GossipProfile, &Node::gossip, &Gossip::timing>, "Timing of the gossip"},

@@ -20,6 +20,8 @@ struct StateDatabase {
     Logger* logger;
     bool creates = true;  // what is missing
     bool only_reads = false;
+    bool demands_fsync = false;
+    bool demands_synchronous_standby = false;
   };
 
   // Calls PostgresStateStore::Open(). FAILED_PRECONDITION in a build without PostgreSQL.

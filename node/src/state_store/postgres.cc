@@ -6,12 +6,15 @@
 namespace quern::internal {
 
 StatusOr<StateDatabase> StateDatabase::Open(const Options& options) {
-  auto store = PostgresStateStore::Open({.url = options.url,
-                                         .cluster = options.place,
-                                         .creates_tables = options.creates,
-                                         .timeout = options.timeout,
-                                         .logger = options.logger,
-                                         .only_reads = options.only_reads});
+  auto store = PostgresStateStore::Open(
+      {.url = options.url,
+       .cluster = options.place,
+       .creates_tables = options.creates,
+       .timeout = options.timeout,
+       .logger = options.logger,
+       .only_reads = options.only_reads,
+       .demands_fsync = options.demands_fsync,
+       .demands_synchronous_standby = options.demands_synchronous_standby});
   if (!store.ok()) return store.status();
   StateDatabase database{.name = (*store)->name(),
                          .state_bytes_max = kPostgresStateBytesMax,

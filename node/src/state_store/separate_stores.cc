@@ -138,15 +138,14 @@ Status SeparateStores::OpenFor(const Plane& plane, bool is_global) {
                                         : options_.state_store;
   if (url.empty()) return ConfirmNoDatabase(choice);
   StatusOr<StateDatabase> opened =
-      StateDatabase::Open({url, PlaceOf(is_global), options_.join_timeout, &logger_});
+      StateDatabase::Open({.url = url,
+                           .place = PlaceOf(is_global),
+                           .timeout = options_.join_timeout,
+                           .logger = &logger_,
+                           .demands_fsync = !options_.allow_unsynced_database,
+                           .demands_synchronous_standby = !options_.allow_asynchronous_standbys});
   if (!opened.ok()) {
     return {opened.status().code(), choice.option + ": " + std::string(opened.status().message())};
-  }
-  if (!opened->syncs && !options_.allow_unsynced_database) {
-    return absl::FailedPreconditionError(
-        choice.option + ": " + opened->name +
-        " can lose acknowledged saves in a power failure: set fsync = on in postgresql.conf, or "
-        "accept that with QUERN_ALLOW_UNSYNCED_DATABASE=yes");
   }
   const StateDatabase& database = (is_global ? global_ : own_) = *std::move(opened);
   choice.database_name = database.name;

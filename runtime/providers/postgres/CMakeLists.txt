@@ -10,6 +10,7 @@ quern_cc_library(
     src/batch_runner.cc
     src/call_queue.cc
     src/connection.cc
+    src/durability.cc
     src/event_cleaner.cc
     src/histories.cc
     src/history_schema.cc

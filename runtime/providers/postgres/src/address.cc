@@ -163,7 +163,11 @@ StatusOr<Address> Address::Parse(const PostgresStateStoreOptions& options) {
   if (at != rest.npos && !is_in_query && rest.find_first_of("@/") != at) {
     return Malformed("the URL is ambiguous");
   }
-  Address address{.parameters = {}, .schema = options.schema, .connections = options.connections};
+  Address address{.parameters = {},
+                  .schema = options.schema,
+                  .connections = options.connections,
+                  .demands_fsync = options.demands_fsync,
+                  .demands_synchronous_standby = options.demands_synchronous_standby};
   const std::string url = "postgresql://" + TakeOwnParameters(std::string(rest), address);
   if (Status read = ReadParameters(url, address); !read.ok()) return read;
   address.has_default_tls = NeedsTls(address.parameters);

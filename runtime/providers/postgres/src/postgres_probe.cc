@@ -6,6 +6,7 @@
 
 #include "array.h"
 #include "batch.h"
+#include "durability.h"
 
 namespace quern::postgres {
 namespace {
@@ -18,12 +19,6 @@ SELECT g.number, s.revision, s.epoch
 FROM unnest($2::text[], $3::text[]) WITH ORDINALITY AS g (kind, key, number),
      LATERAL (SELECT revision, epoch FROM {schema}.grain_state r
               WHERE r.cluster = $1::text AND r.kind = g.kind AND r.key = g.key OFFSET 0) AS s)";
-
-// An ordinary role sees that a standby is connected, but not its sync_state. A logical subscriber has a database.
-constexpr char kHasOnlyAsyncStandbys[] = R"(
-SELECT (current_setting('synchronous_standby_names') = '' OR current_setting('synchronous_commit') = 'local')
-  AND EXISTS (SELECT FROM pg_stat_get_wal_senders() w, pg_stat_get_activity(w.pid) a
-              WHERE a.datid IS NULL AND a.application_name !~ 'basebackup|receive_?wal|barman'))";
 
 Status ProbeRecords(Session& session, const std::string& cluster, const std::vector<GrainId>& ids,
                     internal::StoreProbe::Sight& sight) {
@@ -54,9 +49,13 @@ void PostgresProbe::Probe(std::vector<GrainId> ids, bool reads_standbys, Duratio
                      sight](Session& session) -> StatusOr<Row> {
     if (Status seen = ProbeRecords(session, probed_.cluster, ids, *sight); !seen.ok()) return seen;
     if (!reads_standbys) return Row{};
-    const StatusOr<Rows> risk = session.Run(kHasOnlyAsyncStandbys, {});  // a server may deny this
-    sight->has_only_async_standbys = risk.ok() && risk->Number(0, 0) != 0;
-    return Row{};
+    const StatusOr<Durability> durability = Durability::Read(session);
+    if (!durability.ok()) return durability.status();
+    sight->has_only_async_standbys = durability->has_only_async_standbys;
+    const Status durable = durability->Check(probed_.address);
+    if (durable.ok()) return Row{};
+    ++probed_.losses;  // each sender connects again, and so finds the same
+    return absl::UnavailableError(probed_.name + ": " + std::string(durable.message()));
   };
   const auto answer = [sight, done = std::move(done)](const StatusOr<Row>& row) {
     row.ok() ? done(std::move(*sight)) : done(row.status());

@@ -12,6 +12,7 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "durability.h"
 #include "histories.h"
 #include "moment.h"
 #include "postgres_rows.h"
@@ -71,6 +72,7 @@ StatusOr<Opened> TryToOpen(const postgres::Address& address,
   StatusOr<std::unique_ptr<Connection>> connection =
       Connection::Open(address, [&] { return deadline - SystemClock().Now(); });
   if (!connection.ok()) return connection.status();
+  if (Status durable = CheckDurability(**connection, address); !durable.ok()) return durable;
   postgres::Session session(**connection, address, deadline - SystemClock().Now());
   auto facts = PrepareTables(session, options.cluster, options.creates_tables, options.only_reads);
   if (!facts.ok()) return facts.status();

@@ -5,6 +5,7 @@
 
 #include "amendments.h"
 #include "batch.h"
+#include "durability.h"
 #include "json_indexes.h"
 #include "quern/runtime/check.h"
 
@@ -78,6 +79,10 @@ bool Sender::Connect() {
     return database_.queue.is_closed() ? Duration::zero() : kCloseCheckEvery;
   };
   StatusOr<std::unique_ptr<Connection>> opened = Connection::Open(database_.address, patience);
+  if (opened.ok()) {
+    if (Status durable = CheckDurability(**opened, database_.address); !durable.ok())
+      opened = durable;
+  }
   if (opened.ok() && !RaiseEventIds(**opened, database_.address, patience)) {
     opened = absl::UnavailableError("the connection is lost");
   }

@@ -49,6 +49,10 @@ struct PostgresStateStoreOptions {
   Duration timeout = std::chrono::seconds(10);  // for how long Open() waits for the server
   Logger* logger = &NullLogger();
   bool only_reads = false;  // Open() then demands only the right SELECT, as for a backup
+  // Refuse a server with fsync off, and one that has standbys of which none is synchronous. Open() fails there,
+  // and calls fail with UNAVAILABLE while a later connection finds that. A ClusterNode sets both.
+  bool demands_fsync = false;
+  bool demands_synchronous_standby = false;
 };
 
 class PostgresStateStore : public StateStore, public StateCatalog, public internal::RestoreTarget {
@@ -58,7 +62,8 @@ class PostgresStateStore : public StateStore, public StateCatalog, public intern
   //   UNAVAILABLE          No server that accepts writes has let this user in before the timeout.
   //   NOT_FOUND            The tables are missing, and `creates_tables` is false.
   //   PERMISSION_DENIED    The user may not create or use them. The message has the SQL for an administrator.
-  //   FAILED_PRECONDITION  A newer version of Quern has made them, or the database is not in UTF-8.
+  //   FAILED_PRECONDITION  A newer version of Quern has made them, the database is not in UTF-8, or the
+  //                        server lacks what the options demand.
   //   RESOURCE_EXHAUSTED   No thread is left.
   static StatusOr<std::unique_ptr<PostgresStateStore>> Open(PostgresStateStoreOptions options);
 
