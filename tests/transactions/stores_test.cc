@@ -1,10 +1,11 @@
-// Transactions and workflows on each real store. QUERN_NATS_SERVER may name a nats-server from 2.12 on; with an
-// older one, only the refusal is tested.
+// Transactions and workflows on each real store. "Nats" is the server of all other tests, and "CurrentNats" that of
+// CurrentNatsServer(). With one before 2.12, only the refusal is tested.
 
 #include <atomic>
 #include <sstream>
 #include <thread>
 
+#include "../cluster/current_nats_server.h"
 #include "../cluster/etcd/etcd_test_cluster.h"
 #include "../postgres/server.h"
 #include "payout.h"
@@ -65,8 +66,11 @@ class TransactionStoreTest : public ::testing::TestWithParam<std::string> {
     if (GetParam() == "Sqlite") options_.data = folder_.path();
     if (GetParam() == "Postgres") options_.state_store = postgres_.emplace()->url();
     if (GetParam() == "Etcd") options_.control_plane = etcd_.emplace().url();
-    if (GetParam() == "Nats") {
-      nats_ = cluster::NatsServer::Start({.data_folder = folder_.path()}).value();
+    if (GetParam().ends_with("Nats")) {
+      const std::string program = GetParam() == "Nats" ? "" : cluster::CurrentNatsServer();
+      if (GetParam() != "Nats" && program.empty()) GTEST_SKIP() << "CURRENT_NATS_SERVER is not set";
+      nats_ =
+          cluster::NatsServer::Start({.data_folder = folder_.path(), .program = program}).value();
       options_.control_plane = nats_->url();
     }
     Restart();
@@ -90,7 +94,7 @@ class TransactionStoreTest : public ::testing::TestWithParam<std::string> {
   std::unique_ptr<ClusterNode> node_;
 };
 INSTANTIATE_TEST_SUITE_P(Stores, TransactionStoreTest,
-                         ::testing::Values("Sqlite", "Postgres", "Etcd", "Nats"),
+                         ::testing::Values("Sqlite", "Postgres", "Etcd", "Nats", "CurrentNats"),
                          [](const auto& on) { return on.param; });
 
 TEST_P(TransactionStoreTest, TheSumHoldsUnderLoadAndAWorkflowOutlivesItsNode) {

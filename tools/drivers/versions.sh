@@ -1,4 +1,4 @@
-# Builds other versions of Quern and of nats-server, for the fault cases and the benchmarks.
+# Builds other versions of Quern and of nats-server, for the tests, the fault cases and the benchmarks.
 
 readonly kCurrentNatsServer=build/nats-server/nats-server
 
@@ -8,6 +8,17 @@ build_current_nats_server() {
   if [[ -z ${QUERN_NATS_SERVER:-} && ! -x $kCurrentNatsServer ]] && command -v go >/dev/null; then
     step "build nats-server $current" build/logs/nats-server.log quiet "set QUERN_NATS_SERVER to a current nats-server" \
       env GOBIN="$PWD/${kCurrentNatsServer%/*}" go install "github.com/nats-io/nats-server/v2@$current"
+  fi
+}
+
+# Names that server in CURRENT_NATS_SERVER, for the few tests of what Debian's lacks. Without it they are skipped.
+offer_current_nats_server() {
+  [[ -z ${QUERN_NATS_SERVER:-}${CURRENT_NATS_SERVER:-} ]] || return 0
+  if [[ $install == yes ]]; then (build_current_nats_server) || true; fi
+  if [[ -x $kCurrentNatsServer ]]; then
+    export CURRENT_NATS_SERVER=$PWD/$kCurrentNatsServer
+  else
+    say "    warning: transactions on NATS are not tested without Go, or a current nats-server in CURRENT_NATS_SERVER"
   fi
 }
 

@@ -21,9 +21,10 @@ namespace quern::cluster {
 // Without credentials the supervisor gets no answers from the server, so its hang timeout is long.
 class ConfiguredNatsServer {
  public:
-  explicit ConfiguredNatsServer(const std::string& configuration) {
+  explicit ConfiguredNatsServer(const std::string& configuration,
+                                const std::string& named_program = {}) {
     Write(configuration);
-    const auto program = NatsServer::Program();
+    const auto program = NatsServer::Program(named_program);
     EXPECT_TRUE(program.ok()) << program.status();
     const std::string script = folder_.path() + "/nats-server";
     std::ofstream(script)

@@ -9,6 +9,7 @@
 #include <absl/strings/str_cat.h>
 #include <gmock/gmock.h>
 
+#include "../current_nats_server.h"
 #include "../plane_calls.h"
 #include "../thread_executor.h"
 #include "configured_nats_server.h"
@@ -35,7 +36,7 @@ class NatsBatchTest : public ::testing::Test {
  protected:
   // Returns false if the server has no atomic batches.
   bool Start(const std::string& configuration) {
-    server_.emplace(configuration);
+    server_.emplace(configuration, CurrentNatsServer());
     if (!StreamOperator(url()).HasNewSettings()) return false;
     Connect();
     for (size_t i = 0; i < 3; ++i) {
