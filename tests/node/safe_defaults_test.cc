@@ -15,6 +15,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../cluster/current_nats_server.h"
 #include "../runtime/temp_folder.h"
 #include "../runtime/without_system_call.h"
 #include "quern/cluster/internal/nats_servers.h"
@@ -313,6 +314,27 @@ TEST_F(SafeDefaultsTest, AnOldNatsServerIsRefusedUnlessItIsAllowed) {
   EXPECT_THAT(started, HasSubstr(is_old ? "QUERN_ALLOW_OLD_NATS_SERVER=yes" : "OK"));
   options_.allow_old_nats_server = true;
   EXPECT_EQ(Add(*Start(), 5).value(), 5);
+}
+
+TEST_F(SafeDefaultsTest, AServiceUsesItsOwnNatsServerOnlyIfItNamesWhetherThatSyncs) {
+  const auto server =
+      cluster::NatsServer::Start(
+          {.data_folder = data_, .program = cluster::CurrentNatsServer(), .sync_always = false})
+          .value();
+  if (cluster::NatsServers::Survey(server->url(), 60s).running.at(0).MayLoseWrites())
+    GTEST_SKIP() << "an old server is refused for its version";
+  options_.control_plane = server->url();
+  const auto start = [](const auto& options) { return ClusterNode::Start(options).status(); };
+  EXPECT_EQ(start(options_), Status()) << "it is no service";
+  options_ = Configure(0, nullptr, options_);
+
+  EXPECT_THAT(start(options_).ToString(), HasSubstr("QUERN_NATS_SYNCS_ALWAYS=yes"));
+  for (const auto setting :
+       {&ClusterNodeOptions::nats_syncs_always, &ClusterNodeOptions::allow_unsynced_database}) {
+    ClusterNodeOptions named = options_;
+    named.*setting = true;
+    EXPECT_EQ(start(named), Status());
+  }
 }
 
 }  // namespace quern::safe_defaults_test

@@ -21,6 +21,8 @@ QUERN_ADVERTISE=@HOST@:7000
 QUERN_CONTROL_PLANE=members://@MEMBERS@
 # These servers stand at three sites, so any one site may be lost.
 QUERN_GLOBAL_CONTROL_PLANE=@GLOBAL@
+# The nats-servers of this deployment have sync_interval: always, which a node cannot see.
+QUERN_NATS_SYNCS_ALWAYS=yes
 # A save takes one round trip at the site of the first server here, and two elsewhere. All nodes need the same list.
 QUERN_GLOBAL_LEADERS=@LEADERS@
 )file";

@@ -263,7 +263,7 @@ struct ClusterNodeOptions {
   bool trust_connection_resets = false;
 
   // Starts on a nats-server before 2.15.2, which can lose acknowledged writes in a power failure. `local` does
-  // so without this, with a warning.
+  // so without this, with a warning. It also accepts a newer server that does not sync.
   bool allow_old_nats_server = false;
 
   // The ids that the stores must have, as a node logs them; empty: any. An empty or foreign store then
@@ -309,7 +309,8 @@ struct ClusterNodeOptions {
   // Lets a service keep state and durable queues in memory, where `embedded` has no `data`. Otherwise its saves
   // fail. A service has Configure(), a file of settings, systemd, or an HTTP port other than 127.0.0.1:0.
   bool allow_memory_store = false;
-  // Starts on a PostgreSQL with fsync off, which can lose acknowledged saves in a power failure.
+  // Starts on a PostgreSQL with fsync off, or a nats-server without `sync_interval: always`. Both can lose
+  // acknowledged saves in a power failure.
   bool allow_unsynced_database = false;
   // Accepts one new global control plane, or one recovery of it without some datacenters. The refusal or the log
   // names the id (docs/operate/changing-datacenters.md).
@@ -331,6 +332,9 @@ struct ClusterNodeOptions {
   // Uses a PostgreSQL that has standbys of which none is synchronous, so that a failover can lose
   // acknowledged saves.
   bool allow_asynchronous_standbys = false;
+  // States that each server behind nats:// and tls:// has `sync_interval: always`, which a client cannot see. A
+  // service needs this, or `allow_unsynced_database`.
+  bool nats_syncs_always = false;
 };
 
 class ClusterNode {

@@ -59,6 +59,7 @@ class ControlPlaneSource {
     bool allows_old_server = false;  // one that can lose acknowledged writes
     bool allows_memory = true;       // for acknowledged saves and durable queues
     bool allows_clear_text = false;  // for credentials beyond loopback
+    bool trusts_nats_sync = true;    // of the user's own servers, or accepts its lack
 
     // Returns the namespace of its records.
     std::string Place() const {

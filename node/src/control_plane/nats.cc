@@ -66,6 +66,7 @@ class NatsSource : public ControlPlaneSource {
     }
     if (!plane.ok()) return Explain(plane.status());
     if (Status current = CheckVersions(); !current.ok()) return current;
+    if (Status syncs = CheckSync(); !syncs.ok()) return syncs;
     return *std::move(plane);
   }
 
@@ -129,6 +130,18 @@ class NatsSource : public ControlPlaneSource {
         OptionName(options_.option) + ": " + old +
         " can lose acknowledged writes in a power failure: run 2.15.2 or later with "
         "sync_interval: always, or accept that with QUERN_ALLOW_OLD_NATS_SERVER=yes");
+  }
+
+  // A server shows this setting only to its system account and on its monitoring port (nats-server 2.15.2,
+  // server/events.go, registerSystemImports).
+  Status CheckSync() const {
+    if (server_ != nullptr || options_.trusts_nats_sync) return {};
+    return absl::FailedPreconditionError(
+        OptionName(options_.option) + ": a power failure at " + shown_ +
+        " loses acknowledged saves unless each server has sync_interval: always, which a client "
+        "cannot see: set that in its jetstream block and state it with "
+        "QUERN_NATS_SYNCS_ALWAYS=yes, "
+        "or accept the risk with QUERN_ALLOW_UNSYNCED_DATABASE=yes");
   }
 
   StatusOr<std::unique_ptr<NatsControlPlane>> TryToConnect(Duration timeout) {

@@ -42,6 +42,12 @@ bool IsService(const ClusterNodeOptions& options) {
          !options.config_file.empty() || has_systemd || HasServicePort(options.http);
 }
 
+// The check of a release saves nothing, and an old server has the same risk as one that does not sync.
+bool TrustsNatsSync(const ClusterNodeOptions& options) {
+  return options.nats_syncs_always || options.allow_unsynced_database ||
+         options.allow_old_nats_server || options.check_release || !IsService(options);
+}
+
 }  // namespace
 
 ControlPlaneSource::Options SourceOptionsOf(const ClusterNodeOptions& options, Logger& logger,
@@ -66,7 +72,8 @@ ControlPlaneSource::Options SourceOptionsOf(const ClusterNodeOptions& options, L
           .guards = &guards,
           .allows_old_server = options.allow_old_nats_server,
           .allows_memory = options.allow_memory_store || !IsService(options),
-          .allows_clear_text = options.insecure || options.allow_clear_text_credentials};
+          .allows_clear_text = options.insecure || options.allow_clear_text_credentials,
+          .trusts_nats_sync = TrustsNatsSync(options)};
 }
 
 ControlPlaneSource::Options GlobalSourceOptionsOf(const ClusterNodeOptions& options, Logger& logger,
