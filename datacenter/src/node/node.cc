@@ -188,7 +188,7 @@ class NodeImpl : public Node {
       const StatusOr<std::string> home = HomeByRule(rule, grain);
       return !home.ok() || !home->empty();
     });
-    if (!slot.enabled()) return;
+    if (!slot.enabled() && options_.home == nullptr) return;
     schedules_ = std::make_shared<SchedulePort>(slot, *finder_, homes_->context());
     homes_->table().Observe([this](const HomeInfo*, const HomeInfo&) { schedules_->Update(); });
   }
@@ -253,6 +253,7 @@ class NodeImpl : public Node {
     }
     homes_->OnView(view);
     repair_->OnView();
+    if (schedules_ != nullptr) schedules_->OnView(view);
     if (topics_) topics_->OnView(view);
     records_->OnView(view);
     if (mark_) mark_->SetCoordinator(view.is_coordinator);

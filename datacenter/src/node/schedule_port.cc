@@ -6,6 +6,7 @@
 
 #include "quern/cluster/limits.h"
 #include "quern/runtime/internal/named_kind.h"
+#include "quern/runtime/internal/reminders.h"
 
 namespace quern::datacenter {
 namespace {
@@ -19,13 +20,22 @@ bool HasShards(const DatacenterInfo& info) {
          (info.drained && info.accepted_level < cluster::kHomeSchedulesLevel);
 }
 
+bool HostsRelays(const std::vector<std::string>& kinds) {
+  return std::ranges::count(kinds, support::kShardRelayKind) > 0;
+}
+
+bool HostsShardsWithoutRelays(const std::vector<std::string>& kinds) {
+  return !HostsRelays(kinds) &&
+         std::ranges::count(kinds, quern::internal::RepeatReminderApi::kKind) > 0;
+}
+
 }  // namespace
 
 void SchedulePort::Update() {
   const std::vector<DatacenterInfo> all = context_.port.Datacenters();
   without_shards_.clear();
   for (const DatacenterInfo& info : all) {
-    if (info.final_level >= cluster::kHomeSchedulesLevel) begun_ = true;
+    if (slot_.enabled() && info.final_level >= cluster::kHomeSchedulesLevel) begun_ = true;
     if (!HasShards(info)) without_shards_.insert(info.id);
   }
   std::vector<std::string> held;
@@ -41,8 +51,17 @@ void SchedulePort::Update() {
   }
   const absl::MutexLock lock(&mutex_);
   held_ = std::move(held);
+  others_.clear();
+  for (const DatacenterInfo& info : all) {
+    if (info.id != context_.datacenter) others_[info.id] = info;
+  }
   if (closed_ || std::ranges::count(all, context_.datacenter, &DatacenterInfo::id) == 0) return;
   slot_.Set(shared_from_this());
+}
+
+void SchedulePort::OnView(const cluster::ViewInfo& view) {
+  has_older_shards_ =
+      std::ranges::any_of(view.members, HostsShardsWithoutRelays, &cluster::MemberInfo::kinds);
 }
 
 void SchedulePort::Close() {
@@ -89,6 +108,33 @@ void SchedulePort::Search(const GrainId& receiver, HomeFinder::IfUnclaimed if_un
 std::vector<std::string> SchedulePort::Held() const {
   const absl::ReaderMutexLock lock(&mutex_);
   return held_;
+}
+
+StatusOr<std::string> SchedulePort::OtherHomeOf(const GrainId& receiver) const {
+  const absl::ReaderMutexLock lock(&mutex_);
+  if (closed_) return absl::UnavailableError("this node stops");
+  std::string home = finder_.FixedHomeOf(receiver);
+  if (home.empty() || home == context_.datacenter || has_older_shards_) return "";
+  const std::string what = "the schedules of " + receiver.ToString() + " belong to " + home;
+  const auto found = others_.find(home);
+  if (found == others_.end()) return absl::UnavailableError(what + ", which has not started");
+  const DatacenterInfo& info = found->second;
+  if (HostsRelays(info.kinds)) return home;
+  // Schedules that stay in the only datacenter with shards exist once, too.
+  const bool is_only_host = std::ranges::none_of(
+      others_, [](const auto& other) { return other.second.has_hosted_schedules; });
+  if (is_only_host || HostsShardsWithoutRelays(info.kinds)) return "";
+  if (info.stale || info.state != DatacenterState::kActive || info.has_hosted_schedules) {
+    return absl::UnavailableError(what + ", where no node with SchedulesKind() runs");
+  }
+  return absl::FailedPreconditionError(what + ": add quern::SchedulesKind() to a node there");
+}
+
+bool SchedulePort::IsHostedInOtherHome(const GrainId& receiver) const {
+  const std::string home = OtherHomeOf(receiver).value_or("");
+  const absl::ReaderMutexLock lock(&mutex_);
+  const auto found = others_.find(home);
+  return found != others_.end() && std::ranges::count(found->second.kinds, receiver.kind) > 0;
 }
 
 }  // namespace quern::datacenter

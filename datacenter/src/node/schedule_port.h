@@ -1,10 +1,11 @@
 // Tells the shards of schedules on this node which home holds the schedules of a grain. The methods of
-// ScheduleHomes are thread-safe; the others are executor only.
+// the two interfaces are thread-safe; the others are executor only.
 
 #ifndef QUERN_DATACENTER_SRC_NODE_SCHEDULE_PORT_H_
 #define QUERN_DATACENTER_SRC_NODE_SCHEDULE_PORT_H_
 
 #include <atomic>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -15,11 +16,13 @@
 
 #include "home/home_context.h"
 #include "quern/runtime/internal/schedule_homes.h"
+#include "quern/support/fixed_homes.h"
 #include "router/home_finder.h"
 
 namespace quern::datacenter {
 
 class SchedulePort final : public quern::internal::ScheduleHomes,
+                           public support::FixedHomes,
                            public std::enable_shared_from_this<SchedulePort> {
  public:
   // The references must be valid until Close().
@@ -28,6 +31,7 @@ class SchedulePort final : public quern::internal::ScheduleHomes,
 
   // Follows a change of the registry or of the homes. Fills the slot once the own record is known.
   void Update();
+  void OnView(const cluster::ViewInfo& view);
 
   // Empties the slot. The executor must be stopped next.
   void Close();
@@ -37,6 +41,10 @@ class SchedulePort final : public quern::internal::ScheduleHomes,
   bool MayFollow(const GrainId& receiver) const override;
   void Find(const GrainId& receiver, bool may_claim, Found found) override;
   std::vector<std::string> Held() const override;
+
+  // FixedHomes
+  StatusOr<std::string> OtherHomeOf(const GrainId& receiver) const override;
+  bool IsHostedInOtherHome(const GrainId& receiver) const override;
 
  private:
   void Search(const GrainId& receiver, HomeFinder::IfUnclaimed if_unclaimed, Time deadline,
@@ -49,9 +57,11 @@ class SchedulePort final : public quern::internal::ScheduleHomes,
   std::set<std::string> without_shards_;  // homes whose datacenter has never hosted schedules
   bool lacks_hosts_ = false;
   std::atomic<bool> begun_{false};
+  std::atomic<bool> has_older_shards_{false};  // a member would not pass requests on to a relay
   mutable absl::Mutex mutex_;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
   std::vector<std::string> held_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, DatacenterInfo> others_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quern::datacenter

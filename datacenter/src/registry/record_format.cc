@@ -7,6 +7,7 @@
 #include "quern/cluster/process_id.h"
 #include "quern/datacenter/registry_limits.h"
 #include "quern/runtime/internal/schedule_homes.h"
+#include "quern/support/fixed_homes.h"
 
 namespace quern::datacenter {
 namespace {
@@ -108,7 +109,8 @@ void ApplyAuthorship(const Authorship& author, v1::Datacenter& record) {
   record.mutable_automatic_kinds()->Assign(info.automatic_kinds.begin(),
                                            info.automatic_kinds.end());
   record.set_claims_homes(info.claims_homes);
-  if (std::ranges::count(info.kinds, quern::internal::kHomeShardKind) > 0) {
+  if (std::ranges::count(info.kinds, quern::internal::kHomeShardKind) > 0 ||
+      std::ranges::count(info.kinds, support::kShardRelayKind) > 0) {
     record.set_has_hosted_schedules(true);
   }
   record.set_nodes(info.state == DatacenterState::kInactive ? 0 : info.nodes);

@@ -5,6 +5,7 @@
 #include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/schedule_homes.h"
+#include "quern/support/fixed_homes.h"
 
 namespace quern::datacenter {
 namespace {
@@ -28,7 +29,8 @@ Status NeedsRule(const GrainId& id) {
 
 // The key comes from a caller, and the rule also runs on the I/O thread.
 StatusOr<std::string> HomeByRule(const HomeRule& rule, const GrainId& id) {
-  if (id.kind == quern::internal::kHomeShardKind) return quern::internal::HomeOfShard(id.key);
+  if (id.kind == quern::internal::kHomeShardKind || id.kind == support::kShardRelayKind)
+    return quern::internal::HomeOfShard(id.key);
   std::string home;
   if (!rule) return home;
   const auto thrown = quern::internal::ThrownBy([&] { home = rule(id); });
@@ -50,6 +52,11 @@ std::string NearestHost(const Registry& registry, std::string_view kind) {
 bool HomeFinder::IsGlobal(const GrainId& id) const {
   const Way way = WayOf(id);
   return way == Way::kByHome || way == Way::kByClaim;
+}
+
+std::string HomeFinder::FixedHomeOf(const GrainId& id) const {
+  const std::string named = HomeByRule(rule_, id).value_or("");
+  return scopes_.WayOf(id.kind, !named.empty()) == Way::kFixed ? named : "";
 }
 
 std::optional<uint64_t> HomeFinder::KnownTerm(const GrainId& id) const {

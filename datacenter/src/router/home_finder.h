@@ -17,7 +17,7 @@
 namespace quern::datacenter {
 
 // Returns the home that the rule names for the grain, or "". The rule may be null. It is not asked
-// about the shard of a home's schedules, whose key names the home.
+// about the shard of a home's schedules, nor about a relay, whose keys name the home.
 //   INVALID_ARGUMENT  The rule has thrown.
 StatusOr<std::string> HomeByRule(const HomeRule& rule, const GrainId& id);
 
@@ -51,6 +51,9 @@ class HomeFinder {
 
   // Returns true if the grain's home can fail over. Thread-safe.
   bool IsGlobal(const GrainId& id) const;
+
+  // Returns the datacenter of a grain that never leaves it, or "" for any other grain. Thread-safe.
+  std::string FixedHomeOf(const GrainId& id) const;
 
   // Implements NodeExtension::KnownTerm(). A claim is never known without asking. Thread-safe.
   std::optional<uint64_t> KnownTerm(const GrainId& id) const;

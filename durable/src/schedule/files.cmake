@@ -26,6 +26,7 @@ list(
   src/schedule/schedule_tick.cc
   src/schedule/schedules.cc
   src/schedule/shard_grain.cc
+  src/schedule/shard_relay.cc
   src/schedule/slot.cc
   src/schedule/wake_up.cc
   src/schedule/wake_up_poller.cc

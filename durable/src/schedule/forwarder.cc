@@ -5,6 +5,7 @@
 
 #include "delivery/retry.h"
 #include "quern/runtime/logger.h"
+#include "quern/support/fixed_homes.h"
 
 namespace quern::schedule {
 namespace {
@@ -19,11 +20,37 @@ Forwarder::Forwarder(internal::OwnActivation shard, std::shared_ptr<internal::Sc
                      ScheduleTable& table)
     : shard_(shard),
       homes_(std::move(homes)),
+      fixed_homes_(shard.system().Service<internal::ScheduleHomesSlot>().IsTied(shard.id())
+                       ? nullptr
+                       : dynamic_cast<const support::FixedHomes*>(homes_.get())),
       table_(table),
       steps_(std::make_shared<AnswerBox<Step>>(shard.system().Grain<ShardApi>(shard.id().key))) {}
 
-Ref<ShardApi> Forwarder::ShardOf(const std::string& home) const {
-  return HomeShardAt(shard_.system(), home, shard_.id().key);
+bool Forwarder::MayBeElsewhere(const GrainId& receiver) const {
+  if (homes_->MayFollow(receiver)) return true;
+  const StatusOr<std::string> home = FixedHomeOf(receiver);
+  return !home.ok() || !home->empty();
+}
+
+bool Forwarder::ShouldMove(const GrainId& receiver) const {
+  return homes_->MayFollow(receiver) ||
+         (fixed_homes_ != nullptr && fixed_homes_->IsHostedInOtherHome(receiver));
+}
+
+StatusOr<std::string> Forwarder::FixedHomeOf(const GrainId& receiver) const {
+  return fixed_homes_ == nullptr ? std::string() : fixed_homes_->OtherHomeOf(receiver);
+}
+
+Ref<ForwardedApi> Forwarder::ShardOf(const std::string& home) const {
+  return shard_.system().Grain<ForwardedApi>(internal::HomeShardKey(home, shard_.id().key),
+                                             internal::kHomeShardKind);
+}
+
+StatusOr<Ref<ForwardedApi>> Forwarder::HolderOf(const Step& step) const {
+  if (!step.home.ok()) return step.home.status();
+  if (step.home->empty()) return Ref<ForwardedApi>();
+  if (!step.is_fixed) return ShardOf(*step.home);
+  return shard_.system().Grain<ForwardedApi>(internal::HomeShardKey(*step.home, shard_.id().key));
 }
 
 void Forwarder::FindHome(const GrainId& receiver, bool may_claim, Then then) {
@@ -35,6 +62,9 @@ void Forwarder::FindHome(const GrainId& receiver, bool may_claim, Then then) {
 
 void Forwarder::Search(const GrainId& receiver, bool may_claim) {
   const internal::HarmlessCalls harmless;
+  if (!homes_->MayFollow(receiver)) {
+    return steps_->Put({.receiver = receiver, .home = FixedHomeOf(receiver), .is_fixed = true});
+  }
   homes_->Find(receiver, may_claim,
                [steps = steps_, receiver, may_claim](StatusOr<std::string> home) {
                  steps->Put({receiver, std::move(home), may_claim});
@@ -59,7 +89,7 @@ void Forwarder::Take(Step step) {
     return Search(step.receiver, /*may_claim=*/true);
   }
   std::vector<Then> waiting = std::move(jobs_.extract(step.receiver).mapped().waiting);
-  for (Then& then : waiting) then(step.home);
+  for (Then& then : waiting) then(HolderOf(step));
   if (step.home.ok() || !waiting.empty() || std::exchange(warned_, true)) return;
   shard_.system().logger().Log(
       LogLevel::kWarn, "schedules cannot move to the home of their grain yet, and tick from here",
@@ -68,9 +98,9 @@ void Forwarder::Take(Step step) {
 
 // The schedules continue to tick here until the home has them, so a tick may be repeated.
 void Forwarder::HandOver(const Step& step, Page page) {
-  Step next{step.receiver, step.home};
+  Step next{.receiver = step.receiver, .home = step.home, .is_fixed = step.is_fixed};
   for (const Entry& entry : page.entries) next.adopted.push_back(entry.id);
-  AskThen(ShardOf(*step.home), AdoptRequest{std::move(page)}, kForwardTimeout,
+  AskThen(*HolderOf(step), AdoptRequest{std::move(page)}, kForwardTimeout,
           [steps = steps_, next = std::move(next)](const Status& adopted) mutable {
             if (!adopted.ok()) {
               next.adopted.clear();
@@ -83,7 +113,8 @@ void Forwarder::HandOver(const Step& step, Page page) {
 // A sweep is repeated, because a home may be unavailable, and a named actor gets one by its spawn.
 bool Forwarder::Sweep(Time now) {
   if (!swept_to_.has_value()) {
-    if (now < sweep_at_ || !homes_->HaveBegun()) return false;
+    const bool had_begun = std::exchange(homes_had_begun_, homes_->HaveBegun());
+    if (now < sweep_at_ && had_begun == homes_had_begun_) return false;
     swept_to_.emplace();
     warned_ = false;
   }
@@ -94,7 +125,7 @@ bool Forwarder::Sweep(Time now) {
       sweep_at_ = TimeAfter(now, kSweepEvery);
       break;
     }
-    if (homes_->MayFollow(*swept_to_) && jobs_.try_emplace(*swept_to_).second) {
+    if (ShouldMove(*swept_to_) && jobs_.try_emplace(*swept_to_).second) {
       Search(*swept_to_, /*may_claim=*/true);
     }
   }

@@ -14,6 +14,7 @@
 #include "quern/runtime/fiber_group.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/header_scope.h"
+#include "quern/runtime/internal/foreign_stores.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/state.h"
 #include "schedule/answer_box.h"
@@ -25,6 +26,7 @@
 #include "schedule/parked_ticks.h"
 #include "schedule/schedule_table.h"
 #include "schedule/shard_protocol.h"
+#include "schedule/shard_relay.h"
 #include "schedule/wake_up_poller.h"
 
 namespace quern::schedule {
@@ -42,6 +44,10 @@ struct Answer {
   std::string name;
   StatusOr<bool> result = false;
 };
+
+bool MayHaveFixedHomes(System& system) {
+  return system.Service<internal::ForeignStores>().has_home_rule();
+}
 
 const ScheduleId& SubjectOf(const ListRequest& request) { return request.after; }
 const ScheduleId& SubjectOf(const auto& change) { return change.id; }
@@ -123,7 +129,7 @@ class ShardGrain : public Grain<ShardApi> {
                              std::move(reply));
     }
     if (request.home.empty() || !forwarder_.has_value()) return ListAll(request, std::move(reply));
-    forwarder_->Forward(request.home, request, std::move(reply));
+    forwarder_->Forward(forwarder_->ShardOf(request.home), request, std::move(reply));
   }
 
   void On(const AdoptRequest& request, Deferred<void> reply) {
@@ -173,7 +179,7 @@ class ShardGrain : public Grain<ShardApi> {
     if (is_of_a_home() || key() != std::to_string(kWakingShard)) return;
     poller_.emplace(self_.system());
     import_readers_.emplace_back(self_.system(), ImportReader::Source::kOwnStore);
-    if (!forwarder_.has_value()) return;
+    if (!self_.system().Service<internal::ScheduleHomesSlot>().enabled()) return;
     import_readers_.emplace_back(self_.system(), ImportReader::Source::kGlobalStore);
   }
 
@@ -185,7 +191,7 @@ class ShardGrain : public Grain<ShardApi> {
           "it was placed outside of its home; a final upgrade allows no node of an older version");
     }
     const auto& slot = self_.system().Service<internal::ScheduleHomesSlot>();
-    if (!slot.enabled()) return absl::OkStatus();
+    if (!slot.enabled() && !MayHaveFixedHomes(self_.system())) return absl::OkStatus();
     const Time deadline = TimeAfter(Now().steady, kHomesPatience);
     do {
       if (auto homes = slot.Get()) {
@@ -230,17 +236,17 @@ class ShardGrain : public Grain<ShardApi> {
   void Route(const Request& request, Deferred<Reply> reply) {
     const ScheduleId& id = SubjectOf(request);
     if (!forwarder_.has_value() || !CheckId(id).ok() ||
-        !forwarder_->homes().MayFollow(id.receiver())) {
+        !forwarder_->MayBeElsewhere(id.receiver())) {
       return Serve(request, std::move(reply));
     }
     auto then = [this, request,
-                 reply = std::move(reply)](const StatusOr<std::string>& home) mutable {
-      if (!home.ok()) {
-        reply.Answer(home.status());
-      } else if (home->empty()) {
+                 reply = std::move(reply)](const StatusOr<Ref<ForwardedApi>>& holder) mutable {
+      if (!holder.ok()) {
+        reply.Answer(holder.status());
+      } else if (!*holder) {
         Serve(request, std::move(reply));
       } else {
-        forwarder_->Forward(*home, request, std::move(reply));
+        forwarder_->Forward(*holder, request, std::move(reply));
       }
     };
     forwarder_->FindHome(id.receiver(), /*may_claim=*/!std::is_same_v<Request, ListRequest>,
@@ -442,7 +448,8 @@ Status HostShards(System& system, Site site) {
     if (Status hosted = system.Host<ShardGrain>(options, site); !hosted.ok()) return hosted;
   }
   options.kind = kShardKind;
-  return system.Host<ShardGrain>(std::move(options), site);
+  const Status hosted = system.Host<ShardGrain>(std::move(options), site);
+  return hosted.ok() && MayHaveFixedHomes(system) ? HostShardRelays(system) : hosted;
 }
 
 }  // namespace quern::schedule

@@ -66,7 +66,8 @@ void PrepareSystem(System& system, const ClusterNodeOptions& options,
   UseDurableStore(system, queues);
   system.topics().SetNameClaims(SubscriptionLocks(system));
   if (!options.datacenter.empty()) system.topics().NoteDatacenter();
-  if (options.home != nullptr) system.Service<ForeignStores>().NoteHomeRule();
+  if (options.home != nullptr && !options.datacenter.empty())
+    system.Service<ForeignStores>().NoteHomeRule();
   ServeErasures(system);
   if (has_global_states) system.Service<ScheduleHomesSlot>().Enable();
   if (options.stop_handler_timeout > kFeedFinishTimeout) {

@@ -17,6 +17,7 @@
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/network_port.h"
+#include "quern/support/fixed_homes.h"
 
 namespace quern::internal {
 namespace {
@@ -28,9 +29,10 @@ std::string_view StoredNameOf(GrainScope scope) {
   return scope == GrainScope::kGlobal ? kGlobalScope : kDatacenterScope;
 }
 
-// The rule is not asked about the shards of homes, and subscriptions follow their subscriber.
+// The rule is not asked about the shards of homes and their relays, and subscriptions follow their subscriber.
 bool HasOwnHome(const std::string& kind) {
-  return kind != kHomeShardKind && topic::SubscriberOf({kind, "key"}).kind == kind;
+  return kind != kHomeShardKind && kind != support::kShardRelayKind &&
+         topic::SubscriberOf({kind, "key"}).kind == kind;
 }
 
 std::string WithWayOut(const std::string& change, const std::string& id) {

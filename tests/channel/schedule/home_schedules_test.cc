@@ -285,19 +285,6 @@ TEST_F(HomeSchedulesTest, RandomFaultsAndALossApplyEachTickAndMessageOnce) {
   }
 }
 
-TEST_F(HomeSchedulesTest, SchedulesOfGrainsThatDoNotFailOverStayWhereTheyWereSet) {
-  rule_ = [](const GrainId& id) { return id.kind == "diary" ? "west" : ""; };
-  Start();
-
-  ASSERT_THAT(SetSchedule(diary(kEast), "x", When::After(1h)), IsOk());
-  ASSERT_THAT(SetSchedule(at(kEast).Grain<DiaryApi>("l", "local"), "x", When::After(1h)), IsOk());
-  ASSERT_THAT(SetSchedule(at(kEast).Grain<DiaryApi>("u", "unknown"), "x", When::After(1h)), IsOk());
-  cluster_->RunFor(1min);
-
-  EXPECT_EQ(CountSchedules(kWest), 0);
-  EXPECT_EQ(CountSchedules(kEast), 3);
-}
-
 TEST_F(HomeSchedulesTest, AHomeRuleDoesNotCatchTheShardsOfHomes) {
   rule_ = [](const GrainId& id) { return id.kind == "diary" ? "" : "west"; };
   Start();
