@@ -45,7 +45,6 @@ class Recurrence {
   // Returns the tick that is nearest to `next`, which other rules of the time zone may have calculated.
   WallTime Nearest(WallTime next) const;
 
-  bool has_fixed_times() const { return kind_ != Timing::kAfter && kind_ != Timing::kEvery; }
   bool repeats() const { return kind_ != Timing::kAfter && kind_ != Timing::kAt; }
 
  private:

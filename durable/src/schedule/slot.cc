@@ -57,15 +57,12 @@ void Slot::KeepDueTicks(WallTime now) {
   next = rule->FirstAfter(next, now);
 }
 
-// With kDeliverAll, each of the fixed times that were passed has had its own tick.
 bool Slot::Rewind(WallTime now) {
   if (!rule.ok() || paused || next <= now || next == kNoTick) return false;
   const WallTime before = std::exchange(next, rule->Nearest(next));
-  if (definition.missed != MissedTicks::kDeliverAll || !rule->has_fixed_times()) {
-    if (const auto passed = rule->PassedEarly(next, now)) {
-      next = passed->first;
-      rewound_from = passed->last;
-    }
+  if (const auto passed = rule->PassedEarly(next, now)) {
+    next = passed->first;
+    rewound_from = passed->last;
   }
   return next != before;
 }

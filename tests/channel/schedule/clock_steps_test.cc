@@ -81,14 +81,16 @@ TEST_F(ClockStepsTest, ANightlyJobRunsInTheNightAfterTheCorrection) {
 
 TEST_F(ClockStepsTest, AStepBackOfLessThanADayRepeatsNoNightlyJob) {
   for (const Duration step : {Duration(2min), Duration(1h), Duration(20h)}) {
-    StartOnANewStore();
-    Set(When::Cron("0 0 3 * * *"));
-    Step(3h + 1min);
+    for (const MissedTicks missed : {MissedTicks::kDeliverLatest, MissedTicks::kDeliverAll}) {
+      StartOnANewStore();
+      Set(When::Cron("0 0 3 * * *"), {.missed = missed});
+      Step(3h + 1min);
 
-    Step(-step);
-    Skip(45h);
+      Step(-step);
+      Skip(45h);
 
-    EXPECT_THAT(Applied(), ElementsAre(kStart + 3h, kStart + 27h));
+      EXPECT_THAT(Applied(), ElementsAre(kStart + 3h, kStart + 27h));
+    }
   }
 }
 
@@ -128,14 +130,21 @@ TEST_F(ClockStepsTest, AReminderIsAppliedAfterOneOfItsNameFromAClockThatWasAhead
   }
 }
 
-TEST_F(ClockStepsTest, FixedTimesThatEachHadTheirTickGetNoSecondOne) {
-  Set(When::Cron("0 0 3 * * *"), {.missed = MissedTicks::kDeliverAll});
-  Step(48h);
-  Step(-48h);
+TEST_F(ClockStepsTest, FixedTimesThatDeliverAllContinueAfterTheClockWasFarAhead) {
+  for (const When& when : {When::Cron("0 0 3 * * *"), When::Every(24h, kStart + 3h)}) {
+    for (const bool restarts : {false, true}) {
+      StartOnANewStore();
+      Set(when, {.missed = MissedTicks::kDeliverAll});
+      Step(30 * 24h);
+      ASSERT_THAT(Applied(), SizeIs(30));
 
-  Skip(52h);
+      restarts ? Start(kStart + 7s) : Step(-30 * 24h);
+      Skip(28h);
 
-  EXPECT_THAT(Applied(), ElementsAre(kStart + 3h, kStart + 27h, kStart + 51h));
+      const std::vector<WallTime> all = Applied();
+      EXPECT_THAT(std::vector(all.begin() + 30, all.end()), ElementsAre(kStart + 3h, kStart + 27h));
+    }
+  }
 }
 
 TEST_F(ClockStepsTest, SchedulesOfColdPagesContinue) {
