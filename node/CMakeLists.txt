@@ -98,6 +98,7 @@ quern_cc_library(
     src/release/checked_store.cc
     src/release/release_report.cc
     src/state_store/added_datacenter.cc
+    src/state_store/first_choice.cc
     src/state_store/first_saves.cc
     src/state_store/folder_note.cc
     src/state_store/guarded_store.cc

@@ -23,6 +23,7 @@ constexpr RecordClass kClasses[] = {
     {Place::kCluster, "census", "the count of states"},
     {Place::kCluster, "incarnation", "the identity of the control plane"},
     {Place::kCluster, "state_store", "the name of the database"},
+    {Place::kCluster, "store_choice", "the state store of the nodes that start first"},
     {Place::kCluster, "first_store", "the first choice of a store for global states"},
     {Place::kCluster, "store_marks", "the last pulses of a state store"},
     {Place::kCluster, "global_era", "the era of the global control plane"},

@@ -29,24 +29,24 @@ StatusOr<uint64_t> ReadMessage(const PlaneEpochs::Options& options, const std::s
 
 }  // namespace
 
-StatusOr<PlaneEpochs::Sight> PlaneEpochs::Read() const {
+StatusOr<PlaneEpochs::Sight> PlaneEpochs::Read(const Options& options) {
   cluster::v1::StoreIncarnation identity;
   StatusOr<uint64_t> read =
-      ReadMessage(options_, cluster::StoreIncarnationKey(options_.cluster), identity);
+      ReadMessage(options, cluster::StoreIncarnationKey(options.cluster), identity);
   if (!read.ok()) return read.status();
   if (identity.id() == 0 && identity.has_recovery()) {
     return absl::AbortedError("the control plane is being recovered");
   }
-  if (options_.is_global) {
+  if (options.is_global) {
     datacenter::v1::GlobalEra era;
-    read = ReadMessage(options_, datacenter::EraKey(options_.cluster), era);
+    read = ReadMessage(options, datacenter::EraKey(options.cluster), era);
     if (!read.ok()) return read.status();
     return Sight{{.id = identity.id(), .number = era.number()}, identity.id() != 0};
   }
   cluster::v1::View view;
   if (identity.id() != 0) {
-    read = ReadMessage(
-        options_, cluster::KeySpace(options_.cluster, identity.id()).Key("view", "main"), view);
+    read = ReadMessage(options,
+                       cluster::KeySpace(options.cluster, identity.id()).Key("view", "main"), view);
     if (!read.ok()) return read.status();
   }
   return Sight{{identity.id(), identity.number(), view.version()}, view.members_size() != 0};

@@ -31,15 +31,25 @@ bool IsStateFile(StateStore& store) {
          dynamic_cast<StateCatalog*>(&store) != nullptr;
 }
 
-Status ConfirmControlPlane(const StoreChoice& choice, Duration timeout) {
+// The join recovers a control plane that needs it, and reports a damaged view.
+Status SettleOnControlPlane(const StoreChoice& choice, const StatusOr<PlaneEpochs::Sight>& sight) {
+  if (absl::IsAborted(sight.status()) || absl::IsDataLoss(sight.status())) return absl::OkStatus();
+  return sight.ok() ? choice.first->Settle(0, "the control plane", *sight) : sight.status();
+}
+
+Status ConfirmControlPlane(const StoreChoice& choice, const PlaneEpochs::Options& epochs,
+                           Duration timeout) {
   const Time deadline = TimeAfter(SystemClock().Now(), timeout);
   for (;; PauseThread(kRetryPause)) {
+    const StatusOr<PlaneEpochs::Sight> sight =
+        choice.first == nullptr ? PlaneEpochs::Sight() : PlaneEpochs::Read(epochs);
     Status confirmed = choice.ConfirmControlPlane();
     if (confirmed.ok() && !choice.is_global) {
       confirmed = CheckFolderShowsNoOtherState(choice.options, ChosenStore::kControlPlane, [&] {
         return HasStates(choice.plane, choice.cluster, timeout);
       });
     }
+    if (confirmed.ok() && choice.first != nullptr) confirmed = SettleOnControlPlane(choice, sight);
     if (confirmed.ok() || absl::IsFailedPrecondition(confirmed)) return confirmed;
     if (SystemClock().Now() < deadline) continue;
     return absl::UnavailableError("the control plane " + choice.own_store +
@@ -84,10 +94,17 @@ class SeparateStores::Service : public SystemService {
   std::atomic<SeparateStores*> stores_ = nullptr;
 };
 
+SeparateStores::~SeparateStores() {
+  StopGuards();
+  if (first_choice_ != nullptr && !is_serving_) first_choice_->Withdraw();
+}
+
 Status SeparateStores::Open(const Plane& own, const Plane& global, bool accepts_loss) {
   own_plane_ = own;
   global_plane_ = global;
   accepts_loss_ = accepts_loss;
+  if (!own.is_embedded)
+    first_choice_ = std::make_unique<FirstChoice>(options_, *own.connection, kCallTimeout);
   if (StateStore* const programs = options_.system.state_store)
     return AddProgramsStore("", *programs);
   if (global.connection != nullptr) {
@@ -122,7 +139,9 @@ std::string SeparateStores::PlaceOf(bool is_global) const {
 
 // A refused start must not create the state file, which would then be taken for state.
 Status SeparateStores::ConfirmNoDatabase(const StoreChoice& choice) const {
-  if (choice.plane_is_durable) return ConfirmControlPlane(choice, options_.join_timeout);
+  if (choice.plane_is_durable)
+    return ConfirmControlPlane(choice, EpochsOf(own_plane_, /*is_global=*/false),
+                               options_.join_timeout);
   if (choice.has_state_file || choice.is_global) return absl::OkStatus();
   const auto is_not_so = []() -> StatusOr<bool> { return false; };
   const Status noted = NoteFor(choice, /*is_global=*/false).Confirm(is_not_so);
@@ -330,7 +349,8 @@ StoreChoice SeparateStores::ChoiceFor(const Plane& plane, bool is_global) const 
           .has_state_file = has_file,
           .plane_is_durable = !plane.is_embedded,
           .region = region,
-          .is_global = is_global};
+          .is_global = is_global,
+          .first = is_global ? nullptr : first_choice_.get()};
 }
 
 FolderNote SeparateStores::NoteFor(const StoreChoice& choice, bool is_global) const {

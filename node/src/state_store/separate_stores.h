@@ -37,7 +37,7 @@ class SeparateStores {
   // The references must outlive it.
   SeparateStores(const ClusterNodeOptions& options, LostValues& lost_values, Logger& logger)
       : options_(options), lost_values_(lost_values), logger_(logger) {}
-  ~SeparateStores() { StopGuards(); }
+  ~SeparateStores();
   SeparateStores(const SeparateStores&) = delete;
   SeparateStores& operator=(const SeparateStores&) = delete;
 
@@ -99,6 +99,7 @@ class SeparateStores {
   Logger& logger_;
   Plane own_plane_;
   Plane global_plane_;
+  std::unique_ptr<FirstChoice> first_choice_;
   bool accepts_loss_ = false;
   System* system_ = nullptr;
   std::atomic<bool> is_serving_ = false;

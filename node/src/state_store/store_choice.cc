@@ -164,6 +164,12 @@ Status StoreChoice::ConfirmDatabase(StateCatalog& database, uint64_t store_id,
       if (Status alone = CheckNoOtherUsers(*this, *note, sight.mark.id, change); !alone.ok())
         return alone;
     }
+  }
+  if (first != nullptr) {
+    if (Status settled = first->Settle(store_id, database_name, sight); !settled.ok())
+      return settled;
+  }
+  if (NoteIn(*note).store_id != store_id) {
     note->value.clear();
     Codec<StateStoreNote>::Encode({store_id, database_name}, &note->value);
     if (Status noted = WriteControl(plane, *note, timeout); !noted.ok()) return noted;

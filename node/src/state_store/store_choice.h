@@ -12,6 +12,7 @@
 #include "quern/cluster_node.h"
 #include "quern/datacenter/internal/plane_epochs.h"
 #include "quern/runtime/state_catalog.h"
+#include "state_store/first_choice.h"
 
 namespace quern::internal {
 
@@ -37,6 +38,7 @@ struct StoreChoice {
   bool plane_is_durable = true;
   std::string region = {};  // for the store of a region; RegionStore checks what that would hide
   bool is_global = false;
+  FirstChoice* first = nullptr;  // null for the global states, and for an embedded control plane
 };
 
 // Returns true if the control plane has states of grains.

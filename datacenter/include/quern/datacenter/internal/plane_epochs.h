@@ -43,7 +43,8 @@ class PlaneEpochs {
       : options_(std::move(options)), executor_(executor) {}
 
   //   ABORTED  The control plane is being recovered.
-  StatusOr<Sight> Read() const;
+  StatusOr<Sight> Read() const { return Read(options_); }
+  static StatusOr<Sight> Read(const Options& options);
 
   // Takes one step towards an identity whose epochs are all above those of `former`, which may be empty. A
   // control plane that has been used is recovered for that, which takes a lease.
