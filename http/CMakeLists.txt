@@ -20,6 +20,7 @@ quern_cc_library(
     src/service/http_call.cc
     src/service/http_port.cc
     src/service/json_schemas.cc
+    src/service/key_scope.cc
     src/service/open_streams.cc
     src/service/openapi.cc
     src/service/path_pattern.cc

@@ -117,11 +117,34 @@ class AccessTest(NodeTest):
         def add(token):
             return node.call("counter/a/Add", Authorization=f"Bearer {token}", Idempotency_Key="k")[1]
 
-        self.assertEqual([add(token) for token in ("a-1", "b-1", "c:1", "d-1")], [1, 2, 3, 3])
+        self.assertEqual([add(token) for token in ("a-1", "b-1", "c:1", "d-1", "c:1")], [1, 2, 3, 4, 3])
         self.assertEqual(node.call("probe/a/Who", Authorization="Bearer b-1")[1]["caller"], "Shop 2")
         self.assertEqual([node.fetch(path, "POST")[0] for path in ("/probe/a", "/login?user=a&password=a's")], [401, 303])
         file.write_text("ann: a-2\n")
         self.until(lambda: add("a-2") == 1)
+
+    def test_callers_without_a_name_share_no_stored_reply(self):
+        def add(node, **headers):
+            return node.call("counter/a/Add", Idempotency_Key="k", **headers)
+
+        for node in self.start("a", http_allow_anonymous="yes").serving(), self.start("b", hook="nameless").serving():
+            logins = {"Authorization": "Basic a"}, {"Authorization": "Basic b"}, {}
+            self.assertEqual([add(node, **login)[1] for login in logins * 2], [1, 2, 3] * 2)
+        for login in {"X_Api_Key": "a"}, {"Cookie": "session=a"}:
+            self.assertError(add(node, **login), 400, "return the name of the caller")
+        self.assertEqual(node.call("counter/a/Add", X_Api_Key="a"), (200, 4))
+
+    def test_certificates_without_a_name_share_no_stored_reply(self):
+        server, ann, bob = (self.certificate(name) for name in ("server", "ann", "bob"))
+        (self.folder / "known").write_text(ann[0].read_text() + bob[0].read_text())
+        node = self.start(http_certificate_file=server[0], http_private_key_file=server[1], http_ca_file=self.folder / "known").serving()
+
+        def add(files):
+            context = ssl.create_default_context(cafile=server[0])
+            context.load_cert_chain(*files)
+            return int(node.fetch("/v1/counter/a/Add", "POST", None, {"Idempotency-Key": "k"}, http.client.HTTPSConnection(node.address, context=context))[1])
+
+        self.assertEqual([add(files) for files in (ann, bob, ann)], [1, 2, 1])
 
     def test_users_and_named_tokens_share_a_port(self):
         (self.folder / "tokens").write_text("billing: a+b/c=\n")

@@ -1,5 +1,6 @@
 // A node with an HTTP port for the tests in this folder. It prints "serving: ADDRESS". The argument chooses a
 // hook: "hook", "either" and "proxy" take the name of the caller from the header X-User, and "sessions" from a cookie.
+// "nameless" allows all, and names none.
 
 #include <array>
 #include <atomic>
@@ -193,6 +194,8 @@ int main(int argc, char** argv) {
       return call.caller.empty() ? bank::ByHeader(call) : call.caller;
     };
   }
+  if (hook == "nameless")
+    options.http.authenticate = [](const quern::HttpCall&) { return std::string(); };
   if (hook == "proxy") site::TrustProxy(options);
   if (hook == "sessions") site::UseSessions(options);
   auto node = quern::ClusterNode::Start(options);

@@ -31,10 +31,10 @@ struct CallRequest {
 };
 
 // Reads all but the body. Only the trace context and the idempotency key reach a grain.
-//   INVALID_ARGUMENT  A header or a parameter is malformed.
+//   INVALID_ARGUMENT  A header or a parameter is malformed, or as KeyOfUnnamedCaller().
 //   UNAUTHENTICATED   The route needs a caller with a name.
 StatusOr<CallRequest> ReadCall(Route route, const HttpRequest& request, std::string_view caller,
-                               Duration timeout_max);
+                               Duration timeout_max, bool has_passed_hook = false);
 
 // Returns the client whose share a request uses: its caller, or else its host.
 uint16_t ClientOf(const HttpRequest& request, std::string_view caller);
