@@ -18,6 +18,7 @@ quern_cc_library(
     src/json/json_tree.cc
     src/json/message_json.cc
     src/json/plain_json.cc
+    src/json/required_fields.cc
     src/json/schema_descriptors.cc
     src/json/struct_reader.cc
     src/json/text_fields.cc
@@ -25,7 +26,7 @@ quern_cc_library(
     src/json/typed_values.cc
   DEPS quern::runtime
   PRIVATE_DEPS quern::support absl::str_format absl::strings absl::synchronization absl::time Boost::headers protobuf::libprotobuf)
-quern_unit(quern_json descriptors COLD src/json/decoded_size src/json/message_json src/json/schema_descriptors src/json/text_fields src/json/typed_body)
+quern_unit(quern_json descriptors COLD src/json/decoded_size src/json/message_json src/json/required_fields src/json/schema_descriptors src/json/text_fields src/json/typed_body)
 quern_unit(quern_json parser src/json/json_tree)
 
 # http_server: the server under both ports. Its options and limits are those of the admin port.

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cmath>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "base/budget.h"
 #include "call_fuzz.h"
 #include "every_type.h"
+#include "json/required_fields.h"
 #include "quern/http.h"
 #include "quern/quern.h"
 #include "quern/runtime/random.h"
@@ -178,6 +180,29 @@ struct Visit {
   std::chrono::year_month_day day = {};
   WallTime at = {};
 };
+
+struct Tour {
+  std::vector<Street> streets = {};
+  std::map<std::string, Street> by_name = {};
+  std::optional<Visit> visit = {};
+};
+
+TEST(JsonTest, RequiredFieldsMustBeInProtobufToo) {
+  const auto json = admin::PlainJson::For(quern::internal::WireFormOf<Tour>()).value();
+  const auto check = [&](const Tour& tour) {
+    std::string bytes;
+    Codec<Tour>::Encode(tour, &bytes);
+    const std::string text(admin::CheckRequiredFields(*json.shape(), bytes).message());
+    return text.substr(0, text.find(':'));
+  };
+  const Street zeros{"", 0};
+
+  EXPECT_EQ(check({}), "");
+  EXPECT_EQ(check({{zeros}, {{"a", zeros}}, Visit{std::chrono::year(1970) / 1 / 1}}), "");
+  EXPECT_EQ(check({.streets = {zeros, {"a", {}}}}), "streets[1].number");
+  EXPECT_EQ(check({.by_name = {{"a", {}}}}), "by_name[0].second.number");
+  EXPECT_EQ(check({.visit = Visit()}), "visit.day");
+}
 
 TEST(JsonTest, ParametersAreReadAsPeopleTypeThem) {
   const auto json = admin::PlainJson::For(quern::internal::WireFormOf<Visit>()).value();

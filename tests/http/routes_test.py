@@ -78,6 +78,12 @@ class RoutesTest(NodeTest):
         metrics = self.node.fetch("/metrics", connection=http.client.HTTPConnection(self.node.admin_address))[1].decode()
         self.assertRegex(metrics, r'quern_http_responses_total\{.*status="504".*\} 20\n')
 
+    def test_a_body_in_protobuf_needs_the_required_fields(self):
+        protobuf = {"Content-Type": "application/x-protobuf"}
+
+        self.assertError(self.node.call("rooms/a", b"\x18\x01", **protobuf), 400, "text: the field is required")
+        self.assertEqual(self.node.fetch("/v1/rooms/a", "POST", b"\x0a\x00", protobuf)[0], 201)
+
     def test_a_key_covers_a_message_and_each_call_of_a_function(self):
         key = {"Idempotency-Key": "k"}
         self.assertEqual([self.probe(key, room="a", text="x")[0] for _ in range(3)], [200] * 3)

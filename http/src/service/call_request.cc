@@ -13,6 +13,7 @@
 
 #include "base/text.h"
 #include "json/decoded_size.h"
+#include "json/required_fields.h"
 #include "quern/admin/http_limits.h"
 #include "quern/runtime/internal/duration_text.h"
 #include "service/key_scope.h"
@@ -126,6 +127,9 @@ StatusOr<EncodedBody> CallRequest::ReadBody(void* value) const {
                          value);
   const StatusOr<size_t> memory = DecodedSize(type.form(), body);
   if (!memory.ok()) return memory.status();
+  if (type.form().kind == internal::WireForm::Kind::kSchema) {
+    if (Status whole = CheckRequiredFields(*type.shape(), body); !whole.ok()) return whole;
+  }
   return EncodedBody{std::string(body), *memory};
 }
 

@@ -4,35 +4,15 @@
 
 #include <absl/strings/str_cat.h>
 #include <google/protobuf/descriptor.h>
-#include <google/protobuf/io/coded_stream.h>
-#include <google/protobuf/wire_format_lite.h>
 
 #include "json/struct_reader.h"
+#include "json/wire_fields.h"
 #include "quern/admin/http_limits.h"
 #include "quern/runtime/internal/layout.h"
 #include "quern/runtime/limits.h"
 
 namespace quern::admin {
 namespace {
-
-// Calls `visit` with the number of each field, and its bytes if it has a length. It stops at malformed ones,
-// which the codec refuses.
-template <typename Visit>
-void ForEachWireField(std::string_view bytes, const Visit& visit) {
-  using Format = google::protobuf::internal::WireFormatLite;
-  google::protobuf::io::CodedInputStream in(reinterpret_cast<const uint8_t*>(bytes.data()),
-                                            static_cast<int>(bytes.size()));
-  for (uint32_t tag = in.ReadTag(); tag != 0; tag = in.ReadTag()) {
-    int length = 0;
-    const bool has_length = Format::GetTagWireType(tag) == Format::WIRETYPE_LENGTH_DELIMITED;
-    if (!(has_length ? in.ReadVarintSizeAsInt(&length) && in.Skip(length)
-                     : Format::SkipField(&in, tag)))
-      return;
-    visit(Format::GetTagFieldNumber(tag),
-          bytes.substr(static_cast<size_t>(in.CurrentPosition() - length),
-                       static_cast<size_t>(length)));
-  }
-}
 
 // A generated message takes about this much per declared field, and at most that much per value on the wire.
 constexpr size_t kProtobufFieldBytes = 16;
