@@ -31,6 +31,7 @@ quern_cc_library(
     src/control_plane/census_audit.cc
     src/control_plane/control_plane_state_catalog.cc
     src/control_plane/control_plane_state_store.cc
+    src/control_plane/creation_tally.cc
     src/control_plane/grain_state_record.cc
     src/control_plane/keys.cc
     src/control_plane/record_classes.cc

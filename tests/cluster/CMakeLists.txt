@@ -30,6 +30,7 @@ quern_cc_test(
     linearizability_test.cc
     scoped_control_plane_test.cc
     state_eraser_test.cc
+    creation_tally_test.cc
     store_guard_test.cc
     store_incarnation_test.cc
     stored_text_test.cc

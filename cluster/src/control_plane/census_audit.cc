@@ -57,6 +57,7 @@ void CensusAudit::Look() {
   }
   const bool is_recreated = plane_.store_recreated();
   if (!std::exchange(was_recreated_, is_recreated) && is_recreated) NoteLoss(kLostWrites);
+  known_.set_records(std::max(known_.records(), creations_.Bound(known_)));
   before_ = {known_.id(), known_.round(), known_.records()};
   failure_ = absl::OkStatus();
   count_.reset();
@@ -114,6 +115,8 @@ void CensusAudit::Adopt(const v1::StateCensus& census) {
   const bool is_new_round = census.round() != known_.round();
   if (census.id() != known_.id() || (is_new_round && (is_accepted || !has_adopted_)))
     saved_revision_ = 0;
+  if (census.id() != known_.id() || is_accepted) creations_.Drop(creations_.size());
+  creations_.Observe(census, options_.clock->Now());
   has_adopted_ = true;
   known_ = census;
 }
@@ -175,6 +178,7 @@ void CensusAudit::Accept() {
   v1::StateCensus census = known_;
   census.set_round(census.round() + 1);
   census.set_records(CountThatStays());
+  RestartTallies(census, count_);
   // The revisions of a rebuilt store begin again.
   census.set_deleted_revision(std::min(census.deleted_revision(), probed_at_));
   census.set_settled_revision(std::min(census.settled_revision(), probed_at_));
@@ -194,16 +198,30 @@ void CensusAudit::Accept() {
 void CensusAudit::StoreCount() {
   const bool is_new = count_.has_value() || !count_timeout_;
   const bool has_count = known_.records() <= sight_.census.records();
-  if (!request_.stores_count || (has_count && !has_unstored_revision())) {
-    result_.has_stored_count = is_new && has_count;
-    return End(absl::OkStatus());
-  }
+  const size_t reported = creations_.size();
   v1::StateCensus census = known_;
+  const bool tallies =
+      request_.stores_count && creations_.Report(census, count_, options_.clock->Now());
+  if (!request_.stores_count || (has_count && !tallies && !has_unstored_revision())) {
+    if (request_.stores_count) creations_.Drop(reported);  // there is no tally for them
+    result_.has_stored_count = is_new && has_count && creations_.size() == 0;
+    return EndUnlessDisputed();
+  }
   census.set_settled_revision(ReachedRevision());
-  Write(census, [this, is_new, has_count](const CasResult& write) {
-    result_.has_stored_count = is_new && (has_count || write.outcome == CasOutcome::kApplied);
-    End(absl::OkStatus());
+  // If the tallies exceed the count, another one has to follow soon.
+  const bool is_last = is_new && census.records() == known_.records();
+  Write(census, [this, is_last, reported, had_all = has_count && !tallies](const CasResult& write) {
+    const bool is_applied = write.outcome == CasOutcome::kApplied;
+    // A creation that is reported twice would look like a loss.
+    if (is_applied || write.outcome == CasOutcome::kUnknown) creations_.Drop(reported);
+    result_.has_stored_count = is_last && (had_all || is_applied);
+    EndUnlessDisputed();
   });
+}
+
+void CensusAudit::EndUnlessDisputed() {
+  const bool is_disputed = creations_.IsDisputed(options_.clock->Now());
+  End(is_disputed ? absl::AbortedError("its records are being counted again") : Status());
 }
 
 void CensusAudit::Probe() {

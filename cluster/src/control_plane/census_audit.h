@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "census.h"
+#include "creation_tally.h"
 #include "quern/cluster/store_guard.h"
 #include "quern/support/scoped_executor.h"
 
@@ -62,6 +63,9 @@ class CensusAudit {
   // Returns true if the census does not show that the table has reached that revision.
   bool has_unstored_revision() const { return saved_revision_ > known_.settled_revision(); }
 
+  // Takes the revision of a write that has added a record to the count.
+  void NoteCreated(uint64_t revision) { creations_.Add(revision); }
+
   // Returns the census with all that this process knows. It has no id before the first audit.
   const v1::StateCensus& known() const { return known_; }
 
@@ -79,6 +83,7 @@ class CensusAudit {
   void OnFewRecords();
   void Accept();
   void StoreCount();
+  void EndUnlessDisputed();
   void Probe();
   // `reached` is a revision that the table had before that write.
   void OnProbed(bool created, uint64_t reached, const CasResult& result);
@@ -95,6 +100,7 @@ class CensusAudit {
   v1::StateCensus known_;
   bool has_adopted_ = false;  // until then, `known_` has only what a KnownCensus has
   uint64_t saved_revision_ = options_.known.revision;
+  CreationTally creations_;
   CensusSight sight_;
   bool has_seen_probe_ = false;
   bool was_recreated_ = false;  // the plane's last report

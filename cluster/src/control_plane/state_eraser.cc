@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "census.h"
+#include "creation_tally.h"
 #include "grain_state_record.h"
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/support/backoff.h"
@@ -115,8 +116,7 @@ void StateEraser::Announce(Census census) {
     bytes += deletion.key().size();
     value.set_deleted_revision(std::max(value.deleted_revision(), deletion.revision()));
   }
-  value.set_round(value.round() + 1);
-  value.set_records(value.records() - std::min<uint64_t>(value.records(), count));
+  internal::BeginRoundOfDeletion(value, count);
   WriteCensus(census, [this, count](const Census& written) {
     Drop(count);
     awaited_round_ = written.value.round();

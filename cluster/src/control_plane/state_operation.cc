@@ -168,6 +168,7 @@ void StateOperation::Offer(GrainStateRecord& next, uint64_t expected) {
     self->core_->writing_bytes -= bytes;
     const std::shared_ptr<StoreGuard>& guard = self->core_->options.guard;
     if (guard != nullptr && !result.permanent) guard->NoteWrite(result.outcome, expected == 0);
+    if (guard != nullptr && result.adds_record) guard->NoteCreated(result.revision);
     self->TookCas(result);
   };
   internal::WriteRecord(core_->plane, Table::kState, key_, std::move(value), expected, timeout,

@@ -88,6 +88,14 @@ class AuditingGuard final : public StoreGuard {
     if (before == 0) executor_->PostAfter(kCensusLag, [this] { WitnessSaves(); });
   }
 
+  void NoteCreated(uint64_t revision) override {
+    executor_->Post([this, revision] {
+      audit_.NoteCreated(revision);
+      has_created_ = true;
+      AuditWithin(kCensusLag);
+    });
+  }
+
   const std::string& name() const override { return options_.name; }
   StoreHealth health() const override {
     const absl::MutexLock lock(&mutex_);

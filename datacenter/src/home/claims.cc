@@ -119,6 +119,8 @@ void Claims::Create(const SearchPtr& search) {
       context_.executor->Wrap<cluster::CasResult>([this, search](const cluster::CasResult& result) {
         if (result.outcome != cluster::CasOutcome::kApplied)
           return ReadAgain(search, result.detail);
+        if (result.adds_record && context_.options.mirror != nullptr)
+          context_.options.mirror->NoteClaimCreated(result.revision);
         growing_kinds_.insert(search->id.kind);
         Found(search, search->proposal);
       }));

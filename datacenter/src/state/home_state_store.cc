@@ -84,6 +84,7 @@ class HomeStateStore::Impl final : public HistoryStore {
   }
 
   bool IsOwn(const Epoch& epoch) const { return epoch.home_term == 0 || !context_.has_value(); }
+  const HomeStateStoreOptions& options() const { return options_; }
   StateStore& own() const { return *options_.own; }
   uint64_t refused_globally() const { return context_ ? context_->global.refused_writes() : 0; }
   MirrorStats stats() const { return mirror_ ? mirror_->queue().stats() : MirrorStats(); }
@@ -361,6 +362,13 @@ void HomeStateStore::Reconcile(uint64_t term, Done done) {
   impl_->WithQueue(std::move(done), [term](StateContext& context, MirrorQueue& queue, Done copied) {
     std::make_shared<Reconciliation>(context, queue, term, std::move(copied))->Start();
   });
+}
+
+void HomeStateStore::NoteClaimCreated(uint64_t revision) {
+  const HomeStateStoreOptions& options = impl_->options();
+  // The store of a region has no claims.
+  if (options.global_guard != nullptr && options.region.empty())
+    options.global_guard->NoteCreated(revision);
 }
 
 MirrorStats HomeStateStore::mirror_stats() const { return impl_->stats(); }

@@ -50,7 +50,8 @@ struct CasResult {
   // Only with kUnsent: retrying is pointless, because the store never takes this value (`detail`
   // names its size and the limit).
   bool permanent = false;
-  bool store_full = false;  // the store lacks space, which usually lasts until an operator acts
+  bool store_full = false;   // the store lacks space, which usually lasts until an operator acts
+  bool adds_record = false;  // a Create() has certainly raised the result of CountRecords() by one
 };
 
 // Records are kept in one table per lifetime.
@@ -67,6 +68,7 @@ struct RecordCount {
   uint64_t revision = 0;  // of the last write that the count includes
   // Counting is so expensive that the caller should not ask again within this time.
   Duration reuse_for = Duration::zero();
+  bool includes_deleted = false;  // a Delete() is guaranteed not to lower `records`
 };
 
 // A part of a table.

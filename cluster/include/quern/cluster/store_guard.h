@@ -77,6 +77,7 @@ class StoreGuard {
   using Done = std::function<void(Status)>;
   using Accepted = std::function<void(StatusOr<std::string>)>;
 
+  // kNone: no audit has passed yet, or one has met a sign of a loss and has not ended.
   enum class Finding : uint8_t { kNone, kIntact, kLost };
 
   // Starts a guard. `plane` and `executor` must live until Stop(). The operations of a state store
@@ -117,6 +118,9 @@ class StoreGuard {
 
   // A state store reports the revision of each save that the store has acknowledged.
   virtual void NoteSaved(uint64_t /*revision*/) {}
+
+  // A writer reports the revision of each write with CasResult::adds_record, at most once.
+  virtual void NoteCreated(uint64_t /*revision*/) {}
 
   virtual const std::string& name() const = 0;
   virtual StoreHealth health() const = 0;

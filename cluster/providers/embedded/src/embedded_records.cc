@@ -20,7 +20,10 @@ CasResult EmbeddedRecords::Apply(EmbeddedMutation mutation) {
   } else {
     rows.by_key.erase(found);
   }
-  return CasResult{CasOutcome::kApplied, rows.last_revision, {}};
+  return CasResult{.outcome = CasOutcome::kApplied,
+                   .revision = rows.last_revision,
+                   .detail = {},
+                   .adds_record = mutation.create};
 }
 
 std::optional<Record> EmbeddedRecords::Get(Table table, std::string_view key) const {

@@ -119,8 +119,12 @@ void EtcdRecords::Write(EtcdMutation mutation, Time deadline, ControlPlane::CasC
   const size_t bytes = puts ? mutation.value->size() : 0;
   if (bytes > value_bytes_max_) return done(TooLarge(bytes, std::to_string(value_bytes_max_)));
   const std::string key = KeyOf(mutation.table, mutation.key);
-  auto took = [this, key, puts, bytes, done = std::move(done)](const EtcdAnswer& answer) {
-    done(answer.status.ok() ? Answered(answer, puts ? key : "") : Failed(answer, bytes));
+  auto took = [this, key, puts, bytes, creates = !mutation.expected.has_value(),
+               done = std::move(done)](const EtcdAnswer& answer) {
+    CasResult result =
+        answer.status.ok() ? Answered(answer, puts ? key : "") : Failed(answer, bytes);
+    result.adds_record = creates && result.outcome == CasOutcome::kApplied;
+    done(std::move(result));
   };
   calls_.Write(Transaction(key, std::move(mutation)), deadline, std::move(took));
 }

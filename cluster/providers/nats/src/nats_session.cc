@@ -434,7 +434,9 @@ void NatsControlPlane::Session::List(Table table, std::string prefix, Duration t
 void NatsControlPlane::Session::Count(Table table, Duration timeout, CountCallback done) {
   loop_.Post([this, table, timeout, done = std::move(done)]() mutable {
     auto took = [this, table, done = std::move(done)](const StatusOr<StreamSummary>& summary) {
-      if (summary.ok()) return done(RecordCount{summary->keys, summary->last_sequence});
+      if (summary.ok())
+        return done(
+            RecordCount{summary->keys, summary->last_sequence, {}, /*includes_deleted=*/true});
       if (!absl::IsNotFound(summary.status())) return done(summary.status());
       Doubt(bucket(table));
       done(absl::UnavailableError(summary.status().message()));

@@ -151,6 +151,8 @@ void NatsWriter::Probe(const NatsBucket& bucket, const NatsMutation& mutation, T
 void NatsWriter::Create(const NatsBucket& bucket, NatsMutation mutation, Time deadline, Done done) {
   Write(bucket, mutation, deadline,
         [this, &bucket, mutation, deadline, done = std::move(done)](CasResult result) mutable {
+          result.adds_record =
+              result.outcome == CasOutcome::kApplied;  // a tombstone has a subject already
           if (result.outcome != CasOutcome::kRefused) return done(std::move(result));
           CreateOverTombstone(bucket, std::move(mutation), std::move(result), deadline,
                               std::move(done));

@@ -134,6 +134,7 @@ class HomeStateStore final : public StateStore, public HomeMirror {
   void Reconcile(uint64_t term, Done done) override;
   // Acts as Flush() for all terms. A node calls it when it stops.
   void FlushAll(Done done);
+  void NoteClaimCreated(uint64_t revision) override;
 
   MirrorStats mirror_stats() const;
 

@@ -38,6 +38,9 @@ class HomeMirror {
   // Copies what any process of this datacenter has saved under the term and not copied, such as one
   // that has crashed. Grains may run meanwhile.
   virtual void Reconcile(uint64_t term, Done done) = 0;
+
+  // Takes the revision of a claim that was added to the global control plane, as StoreGuard::NoteCreated() does.
+  virtual void NoteClaimCreated(uint64_t /*revision*/) {}
 };
 
 struct HomeOptions {
