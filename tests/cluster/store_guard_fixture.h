@@ -38,6 +38,7 @@ class WatchedPlane : public ScopedControlPlane {
   void Update(Table table, std::string_view key, std::string value, uint64_t expected,
               Duration timeout, CasCallback done) override {
     ++calls;
+    if (holds_census && table == Table::kControl) return held.push_back(std::move(done));
     ScopedControlPlane::Update(table, key, std::move(value), expected, timeout, std::move(done));
   }
   void CountRecords(Table table, Duration timeout, CountCallback done) override {
@@ -52,6 +53,8 @@ class WatchedPlane : public ScopedControlPlane {
   int counts = 0;
   std::optional<StatusOr<RecordCount>> forced_count;
   bool lost_writes = false;
+  bool holds_census = false;  // its writes get no answer
+  std::vector<CasCallback> held;
 };
 
 class StoreGuardTest : public ::testing::Test {

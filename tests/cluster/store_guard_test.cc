@@ -45,6 +45,20 @@ TEST_F(StoreGuardTest, AfterARecordHasVanishedNothingIsClaimedOrSaved) {
   EXPECT_EQ(Claim(*a, "2")->snapshot.data, "x");
 }
 
+TEST_F(StoreGuardTest, NothingIsServedWhileTheNoteOfALossIsOnItsWay) {
+  const auto a = Start("a");
+  Fill(*a);
+  time_.RunFor(10s);
+  a->plane.holds_census = true;
+
+  Vanish("1");
+  ASSERT_TRUE(time_.RunUntil([&] { return !a->plane.held.empty(); }, 10s));
+
+  EXPECT_EQ(Save(*a, claims_[2]).status().code(), absl::StatusCode::kUnavailable);
+  EXPECT_EQ(CodeOfClaim(*a, "3"), absl::StatusCode::kUnavailable);
+  EXPECT_EQ(RevisionOf("2"), claims_[2].revision);
+}
+
 TEST_F(StoreGuardTest, AStoredGrainWaitsForTheFirstAuditAndStartsWhenThatCanRun) {
   FillAndStop();
   const auto a = Start("a");

@@ -348,13 +348,10 @@ TEST_F(StoreLossTest, ALossEndsTheActiveGrainsAndStopsQueriesUntilItIsAccepted) 
       "SELECT count(*) FROM quern.grain_state WHERE position('; loss ' IN encode(data, 'escape')) "
       "> 0",
       "1");
-  // The database shows the note before the node has the answer to its write.
-  const Time deadline = node->system().clock().Now() + kPatience;
-  while (query().ok()) ASSERT_LT(node->system().clock().Now(), deadline);
 
+  EXPECT_THAT(query(), IsLost());
   EXPECT_THAT(Count(*node, "new"), IsLost());
   EXPECT_THAT(kept.Ask(int64_t{0}, kPatience), IsLost());
-  EXPECT_THAT(query(), IsLost());
   ASSERT_EQ(AcceptLosses(*node), "state_store");
   EXPECT_THAT(Count(*node, "kept"), IsOkAndHolds(6));
   EXPECT_THAT(query(), IsOk());

@@ -24,10 +24,11 @@ constexpr support::Backoff kFirstCountTimeout(kStoreAttemptMax, 16 * kStoreAttem
 }  // namespace
 
 CensusAudit::CensusAudit(ControlPlane& plane, std::shared_ptr<support::ScopedExecutor> executor,
-                         const StoreGuardOptions& options)
+                         const StoreGuardOptions& options, std::function<void()> on_sign)
     : plane_(plane),
       executor_(std::move(executor)),
       options_(options),
+      on_sign_(std::move(on_sign)),
       key_(CensusKey(options.cluster)) {
   known_.set_id(options.known.id);
   known_.set_round(options.known.round);
@@ -49,6 +50,7 @@ void CensusAudit::NoteLoss(const std::string& sign) {
   known_.set_loss(quern::internal::LacksLossId(sign)
                       ? quern::internal::WithLossId(sign, options_.random->Next())
                       : sign);
+  on_sign_();
 }
 
 void CensusAudit::Look() {
@@ -119,6 +121,7 @@ void CensusAudit::Adopt(const v1::StateCensus& census) {
   creations_.Observe(census, options_.clock->Now());
   has_adopted_ = true;
   known_ = census;
+  if (!known_.loss().empty()) on_sign_();
 }
 
 void CensusAudit::Judge() {
@@ -251,6 +254,7 @@ void CensusAudit::OnProbed(bool created, uint64_t reached, const CasResult& resu
 }
 
 void CensusAudit::Write(const v1::StateCensus& census, std::function<void(const CasResult&)> then) {
+  if (!census.loss().empty()) on_sign_();
   const auto answered = [this, census, then = std::move(then)](const CasResult& result) {
     if (result.outcome == CasOutcome::kApplied) {
       const v1::StateCensus former = known_;

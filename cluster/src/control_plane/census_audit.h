@@ -47,9 +47,10 @@ class CensusAudit {
     bool has_stored_count = false;  // the census has a count that this audit has made, or more
   };
 
-  // The references must outlive it, and the executor must be stopped before it is destroyed.
+  // The references must outlive it, and the executor must be stopped before it is destroyed. `on_sign` is
+  // called as soon as a loss shows, before it is written. known() has the loss if it is proven.
   CensusAudit(ControlPlane& plane, std::shared_ptr<support::ScopedExecutor> executor,
-              const StoreGuardOptions& options);
+              const StoreGuardOptions& options, std::function<void()> on_sign);
 
   // Runs one audit; one at a time.
   void Run(const Request& request, std::function<void(const Result&)> done);
@@ -95,6 +96,7 @@ class CensusAudit {
   ControlPlane& plane_;
   const std::shared_ptr<support::ScopedExecutor> executor_;  // shared with the plane's callbacks
   const StoreGuardOptions& options_;
+  const std::function<void()> on_sign_;
   const std::string key_;  // of the census, and in Table::kState of the probe
 
   v1::StateCensus known_;

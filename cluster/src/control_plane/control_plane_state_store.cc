@@ -135,7 +135,10 @@ class ClaimOperation : public StateOperation {
 
   void Granted(const GrainStateRecord& record) {
     core_->Remember(id_, record);
-    End(ClaimedState{{id_, epoch_, record.revision()}, record.exists(), record.snapshot()});
+    ClaimedState state{{id_, epoch_, record.revision()}, record.exists(), record.snapshot()};
+    if (FindingFor(core_->options) == Finding::kIntact) return End(std::move(state));
+    AskGuard(Left(),
+             [this, state](const Status& verdict) { verdict.ok() ? End(state) : Refuse(verdict); });
   }
 
   void Fail(Status status) override {
@@ -173,7 +176,7 @@ class WriteOperation : public StateOperation {
 
   // An audit also notices that another node has accepted the loss.
   void Start() {
-    if (FindingFor(core_->options) != Finding::kLost) return Begin();
+    if (FindingFor(core_->options) == Finding::kIntact) return Begin();
     AskGuard(Left(), [this](const Status& verdict) {
       if (verdict.ok()) return Begin();
       Fail(quern::internal::Reworded(verdict, Tried() + ": " + std::string(verdict.message())));
@@ -411,7 +414,7 @@ void ControlPlaneStateStore::SaveAll(std::vector<StateWrite> writes, Duration ti
     done(std::move(saved));
   };
   const auto save = std::make_shared<JointSave>(core_, std::move(writes), timeout, noted);
-  if (FindingFor(core_->options) != Finding::kLost) return save->Start();
+  if (FindingFor(core_->options) == Finding::kIntact) return save->Start();
   core_->options.guard->Verify(timeout, [save, noted](const Status& verdict) {
     verdict.ok() ? save->Start() : noted(verdict);
   });

@@ -27,7 +27,7 @@ class AuditingGuard final : public StoreGuard {
   AuditingGuard(ControlPlane& plane, Executor& executor, StoreGuardOptions options)
       : options_(std::move(options)),
         executor_(std::make_shared<support::ScopedExecutor>(executor)),
-        audit_(plane, executor_, options_) {
+        audit_(plane, executor_, options_, [this] { OnSignOfLoss(); }) {
     executor_->Post([this] { AuditWithin(Duration::zero()); });
   }
   ~AuditingGuard() override { executor_->Stop(); }
@@ -76,7 +76,6 @@ class AuditingGuard final : public StoreGuard {
     executor_->Post([this, revision] {
       if (revision <= audit_.known().accepted_revision()) return;
       audit_.NoteLoss("the record of an active grain has vanished");
-      if (finding() == Finding::kIntact) set_finding(Finding::kNone);
       AuditWithin(Duration::zero());
     });
   }
@@ -251,6 +250,13 @@ class AuditingGuard final : public StoreGuard {
     for (const Waiter& waiter : TakeWaiters(last_served)) Fail(waiter);
   }
 
+  // Claims and saves wait for the audit from now on. Activations end only with proof, because a read may be stale.
+  void OnSignOfLoss() {
+    if (finding() == Finding::kIntact) set_finding(Finding::kNone);
+    if (audit_.known().loss().empty() || std::exchange(has_told_loss_, true)) return;
+    if (options_.on_loss) options_.on_loss();
+  }
+
   // Shows the result of an audit in the log, in health() and to the callbacks of the options.
   void Publish(const std::string& accepted) {
     const v1::StateCensus& census = audit_.known();
@@ -264,8 +270,8 @@ class AuditingGuard final : public StoreGuard {
     }
     if (!now.loss.empty()) set_finding(Finding::kLost);
     LogChanges(before, now, accepted);
-    if (before.loss.empty() && !now.loss.empty() && options_.on_loss) options_.on_loss();
     if (!now.loss.empty()) return;
+    has_told_loss_ = false;
     if (failing_since_) {
       if (finding() == Finding::kLost) set_finding(Finding::kNone);
       return;
@@ -331,6 +337,7 @@ class AuditingGuard final : public StoreGuard {
   bool is_auditing_ = false;
   bool is_pausing_ = false;  // after a failure
   bool is_due_ = false;
+  bool has_told_loss_ = false;
   bool is_behind_ = false;  // the census may lack records that this process has created
   Executor::TimerId timer_ = 0;
   Time timer_due_ = kNever;

@@ -7,6 +7,7 @@
 
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/internal/store_loss_texts.h"
+#include "quern/runtime/internal/loss_id.h"
 #include "quern/runtime/internal/start_thread.h"
 #include "quern/support/backoff.h"
 
@@ -123,6 +124,8 @@ Status SeparateGuard::LastVerdict() const {
   if (finding() == Finding::kIntact) return absl::OkStatus();
   const absl::MutexLock lock(&mutex_);
   if (!loss_.empty()) return cluster::internal::LossRefusal(loss_);
+  if (finding() == Finding::kLost)
+    return CannotCheck("it lacks acknowledged writes, and is being examined");
   return finding() == Finding::kIntact ? absl::OkStatus() : CannotCheck("no audit has passed yet");
 }
 
@@ -255,17 +258,18 @@ StoreAudit::Request SeparateGuard::NextRequest(std::optional<uint64_t> connectio
 }
 
 void SeparateGuard::OnAudited(const std::string& accepted, std::optional<uint64_t> connections) {
+  RefuseIfLossShows();
   const std::string& loss = audit_.loss();
   const Time until = is_shared_ ? ended_at_ + kVouchesFor + kSlowAudits * usual_time_ : kNever;
   absl::ReleasableMutexLock lock(&mutex_);
-  const std::string before = std::exchange(loss_, loss);
+  loss_ = loss;
   vouches_until_ = loss.empty() ? until : Time::min();
   audited_connections_ = connections;
   set_finding(loss.empty() ? Finding::kIntact : Finding::kLost);
   lock.Release();
   is_unguarded_ = is_rejected_ = false;
-  cluster::internal::LogLoss(options_.logger, name(), {before, loss, accepted});
-  if (before.empty() && !loss.empty()) options_.lost_values.Drop();
+  cluster::internal::LogLoss(options_.logger, name(),
+                             {std::exchange(logged_loss_, loss), loss, accepted});
   const bool has_risk = audit_.has_only_async_standbys();
   if (!has_only_async_standbys_.exchange(has_risk) && has_risk) {
     options_.logger.Log(LogLevel::kWarn,
@@ -276,6 +280,20 @@ void SeparateGuard::OnAudited(const std::string& accepted, std::optional<uint64_
     const bool refuses = waiter.wish == Wish::kVerify && !loss.empty();
     refuses ? waiter.done(cluster::internal::LossRefusal(loss)) : waiter.done(accepted);
   }
+}
+
+// Nothing is served from the finding on, although the audit has still to write its note.
+void SeparateGuard::RefuseIfLossShows() {
+  const std::string& loss = audit_.loss();
+  if (loss.empty()) return;
+  const bool is_news = finding() != Finding::kLost;
+  {
+    const absl::MutexLock lock(&mutex_);
+    if (!LacksLossId(loss)) loss_ = loss;
+    vouches_until_ = Time::min();
+    set_finding(Finding::kLost);
+  }
+  if (is_news) options_.lost_values.Drop();
 }
 
 // A file that only this process has open stays as it was audited.
@@ -306,6 +324,7 @@ void SeparateGuard::OnRejected(const Status& why) {
 }
 
 bool SeparateGuard::KeepsWaiting() {
+  RefuseIfLossShows();
   const Time now = SystemClock().Now();
   for (const Waiter& waiter :
        TakeWaiters([now](const Waiter& one) { return one.deadline <= now; })) {
@@ -314,7 +333,7 @@ bool SeparateGuard::KeepsWaiting() {
     if (waiter.wish >= Wish::kAcceptById) {
       waiter.done(absl::DeadlineExceededError(cluster::internal::kCannotCheckForLoss + why));
     } else if (waiter.wish == Wish::kVerify && !audit_.loss().empty()) {
-      waiter.done(cluster::internal::LossRefusal(audit_.loss()));
+      waiter.done(LastVerdict());
     } else {
       waiter.done(CannotCheck(why));
     }

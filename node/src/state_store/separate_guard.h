@@ -105,6 +105,7 @@ class SeparateGuard final : public cluster::StoreGuard {
   Status Audit();
   StoreAudit::Request NextRequest(std::optional<uint64_t> connections);
   void OnAudited(const std::string& accepted, std::optional<uint64_t> connections);
+  void RefuseIfLossShows();
   void OnFailed(const Status& why);
   void OnRejected(const Status& why);
   // Fails the waiters whose time is over. Returns false if Stop() waits no longer.
@@ -124,7 +125,7 @@ class SeparateGuard final : public cluster::StoreGuard {
 
   mutable absl::Mutex mutex_;
   std::vector<Waiter> waiters_ ABSL_GUARDED_BY(mutex_);  // one per call of the store at most
-  std::string loss_ ABSL_GUARDED_BY(mutex_);
+  std::string loss_ ABSL_GUARDED_BY(mutex_);  // empty while a loss that has shown lacks its id
   Time vouches_until_ ABSL_GUARDED_BY(mutex_) = Time::min();
   std::optional<uint64_t> audited_connections_ ABSL_GUARDED_BY(mutex_);
 
@@ -132,6 +133,7 @@ class SeparateGuard final : public cluster::StoreGuard {
   std::unique_ptr<StoreWitnesses> witnesses_;
   std::vector<StoreMark> witnessed_;  // not yet checked
   uint64_t kept_round_ = 0;
+  std::string logged_loss_;
   Time began_at_ = {};  // of the last audit
   Time ended_at_ = {};
   Duration took_ = Duration::max();

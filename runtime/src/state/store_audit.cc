@@ -75,7 +75,7 @@ class StoreAudit::Impl {
   StatusOr<std::string> Run(const Request& request);
   StatusOr<bool> IsNewlyRestored(Duration timeout);
 
-  const std::string& loss() const { return loss_; }
+  const std::string& loss() const { return loss_.empty() ? unnoted_ : loss_; }
   const StoreMark& mark() const { return own_.mark; }
   RecentWrites& writes() { return writes_; }
 
@@ -104,7 +104,8 @@ class StoreAudit::Impl {
   Status BeginRun(const Identity& identity);
 
   StatusOr<std::string> Reconcile(Findings findings);
-  StatusOr<Decision> UpdateIdentity(const Findings& findings) const;
+  StatusOr<Decision> UpdateIdentity(const Findings& findings);
+  void Announce(const std::string& loss);
   Decision Decide(const Identity& stored, const Findings& findings) const;
   Status NoteRestoreAsSeen() const;
 
@@ -114,6 +115,7 @@ class StoreAudit::Impl {
   std::optional<StateClaim> pulse_claim_;  // none after a failure
   uint64_t position_sent_ = 0;
   std::string loss_;
+  std::string unnoted_;  // a loss that the identity may lack; it has no id before it is written
 };
 
 // The marks of witnesses come first, so that the own pulse follows them and stands for them from then on.
@@ -129,6 +131,7 @@ StatusOr<std::string> StoreAudit::Impl::Run(const Request& request) {
   if (has_run() && own_.loss.empty() && findings.evidence.empty() && !request.reads_identity) {
     return std::string();
   }
+  if (unnoted_.empty()) Announce(own_.loss);
   findings.evidence.push_back(own_);
   return Reconcile(std::move(findings));
 }
@@ -217,6 +220,7 @@ StatusOr<std::string> StoreAudit::Impl::Reconcile(Findings findings) {
   if (!decision.ok()) return decision.status();
   const Identity& identity = decision->identity;
   loss_ = identity.loss;
+  unnoted_.clear();
   if (decision->begins_run || !loss_.empty()) own_ = {{identity.id, identity.round, 0}, loss_};
   Status status = decision->begins_run ? BeginRun(identity) : absl::OkStatus();
   if (status.ok() && findings.is_restored) status = NoteRestoreAsSeen();
@@ -224,20 +228,29 @@ StatusOr<std::string> StoreAudit::Impl::Reconcile(Findings findings) {
   return decision->accepted;
 }
 
-StatusOr<StoreAudit::Impl::Decision> StoreAudit::Impl::UpdateIdentity(
-    const Findings& findings) const {
+// The caller sees the loss in its callback, so it can refuse while the store is slow to take the note.
+void StoreAudit::Impl::Announce(const std::string& loss) {
+  if (loss.empty() || !loss_.empty()) return;
+  unnoted_ = loss;
+  if (calls_.keeps_waiting != nullptr) calls_.keeps_waiting();
+}
+
+StatusOr<StoreAudit::Impl::Decision> StoreAudit::Impl::UpdateIdentity(const Findings& findings) {
   const GrainId id = store_audit::IdentityId();
   if (calls_.catalog != nullptr && own_.mark.id != 0) {
     const StatusOr<StoredState> found = calls_.Find(id);
     if (!found.ok()) return found.status();
     const auto seen = AuditCalls::Decode<Identity>(found->snapshot);
-    if (Decision decision = Decide(seen, findings); decision.identity == seen) return decision;
+    Decision decision = Decide(seen, findings);
+    if (decision.identity == seen) return decision;
+    Announce(decision.identity.loss);
   }
   const StatusOr<ClaimedState> claimed = calls_.Claim(id);
   if (!claimed.ok()) return claimed.status();
   const auto stored = AuditCalls::Decode<Identity>(claimed->snapshot);
   Decision decision = Decide(stored, findings);
   if (decision.identity == stored) return decision;
+  Announce(decision.identity.loss);
   const auto saved = calls_.Save(claimed->claim, AuditCalls::Encode(decision.identity));
   if (!saved.ok()) return saved.status();
   if (stored.id != 0) return decision;
@@ -261,7 +274,10 @@ StoreAudit::Impl::Decision StoreAudit::Impl::Decide(const Identity& stored,
     next.highest_round = std::max(next.highest_round, evidence.mark.round);
     if (next.loss.empty() || is_later) next.loss = WithoutLossId(loss);
   }
-  if (LacksLossId(next.loss)) next.loss = WithLossId(next.loss, SystemRandom().Next());
+  if (LacksLossId(next.loss)) {  // callers may have seen the id of an earlier attempt
+    next.loss =
+        LossIdIn(unnoted_).empty() ? WithLossId(next.loss, SystemRandom().Next()) : unnoted_;
+  }
   const bool is_accepted = findings.accepts_loss || IsLossAmong(next.loss, findings.accepted_ids);
   if (findings.is_restored || (is_accepted && !next.loss.empty())) {
     decision.accepted = findings.is_restored ? stored.loss : next.loss;
