@@ -8,7 +8,7 @@ if(TARGET quern_datacenter)
                 DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded quern::runtime_testing quern::support)
   target_include_directories(quern_home_test PRIVATE ${PROJECT_SOURCE_DIR}/datacenter/src)
   quern_cc_test(NAME quern_home_state_test
-                SRCS home_lookup_test.cc home_rows_test.cc home_state_store_test.cc home_state_storm_test.cc mirror_repair_test.cc
+                SRCS home_lookup_test.cc home_rows_test.cc home_state_store_test.cc home_state_storm_test.cc mirror_loss_test.cc mirror_repair_test.cc
                      ../examples/home_state_test.cc
                 DEPS quern::datacenter quern::datacenter_proto quern::control_plane_embedded quern::runtime_testing quern::support)
   target_include_directories(quern_home_state_test PRIVATE ${PROJECT_SOURCE_DIR}/datacenter/src)

@@ -121,6 +121,8 @@ def refuse_and_accept(stage: Stage, broker: Broker, saved: list[int], *variables
     node.end()
     node = BlobNode(stage, broker)
     expect("the refusal outlasts a restart", node.expect_refusals(len(saved)) == loss, loss)
+    code, said = node.operator.run("state", "blob/b1")
+    expect("quern state shows nothing of that store", code != 0 and loss in said, said)
     node.operator.accept_loss()
     lost = {number for number, size in enumerate(node.sizes(len(saved))) if size == "0"}
     expect("the fault has removed records", bool(lost), lost)

@@ -1,6 +1,7 @@
 // The method that adds layouts to stored states.
 
 #include "methods/method.h"
+#include "methods/store_loss.h"
 #include "quern/cluster/internal/stored_grains.h"
 #include "quern/runtime/state_transfer.h"
 
@@ -14,6 +15,9 @@ Status AddLayoutsOfPage(const Call& call, const v1::AddLayoutsRequest& request,
   const auto page = system.Service<cluster::internal::StoredGrains>().List(
       request.kind(), request.after(), call.timeout);
   if (!page.ok()) return page.status();
+  Status intact = VerifyOwnStore(system, call.timeout);
+  if (intact.ok()) intact = VerifyGlobalStore(system, call.timeout);
+  if (!intact.ok()) return intact;
   if (request.after().empty()) call.NoteChange(request.kind(), "add layouts");
   const StatusOr<size_t> added = AddLayouts(system, page->grains, call.timeout);
   if (!added.ok()) return added.status();

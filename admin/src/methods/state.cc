@@ -9,6 +9,7 @@
 
 #include "json/state_json.h"
 #include "methods/method.h"
+#include "methods/store_loss.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/internal/stored_grains.h"
 #include "quern/datacenter/internal/home_lookup.h"
@@ -33,14 +34,20 @@ class StateReader {
     if (!term.ok()) return term.status();
     const auto& stores = node_.system.Service<cluster::internal::StoredGrains>();
     if (!IsInNodesStores()) return ReadProgramsStore(id_);
-    if (!stores.has_global()) return stores.FindOwn(id_, Left());
+    const auto own = [&](const GrainId& id) {
+      return Verified(stores.FindOwn(id, Left()), VerifyOwnStore);
+    };
+    if (!stores.has_global()) return own(id_);
     const GrainPlacement& placement = *internal::PlacementOf(node_.system, id_.kind);
-    const datacenter::HomeLookup lookup{
-        .own = [&](const GrainId& id) { return stores.FindOwn(id, Left()); },
-        .global = [&](const GrainId& id) { return stores.FindGlobal(id, Left()); },
-        .term = *term,
-        .scope = placement.scope,
-        .home_state = placement.home_state};
+    const datacenter::HomeLookup lookup{.own = own,
+                                        .global =
+                                            [&](const GrainId& id) {
+                                              return Verified(stores.FindGlobal(id, Left()),
+                                                              VerifyGlobalStore);
+                                            },
+                                        .term = *term,
+                                        .scope = placement.scope,
+                                        .home_state = placement.home_state};
     return lookup.Find(id_);
   }
 
@@ -58,6 +65,13 @@ class StateReader {
   static StatusOr<internal::KindDescription> DescriptionIn(const StatusOr<StoredState>& found) {
     if (!found.ok()) return found.status();
     return internal::DecodeDescription(found->snapshot);
+  }
+
+  StatusOr<StoredState> Verified(StatusOr<StoredState> found,
+                                 Status (*verify)(System&, Duration)) const {
+    if (!found.ok()) return found;
+    if (Status intact = verify(node_.system, Left()); !intact.ok()) return intact;
+    return found;
   }
 
   StateStore* Store() const { return internal::EncodedTarget::StoreOfKind(node_.system, id_.kind); }

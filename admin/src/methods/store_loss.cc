@@ -77,7 +77,27 @@ Status AcceptLosses(const Call& call, const v1::AcceptLossRequest& request,
   return response.accepted().empty() ? ExplainWhyNot(call.node, request.id()) : absl::OkStatus();
 }
 
+Status Verify(const std::shared_ptr<cluster::StoreGuard>& guard, Duration timeout) {
+  if (guard == nullptr) return absl::OkStatus();
+  Status verdict;
+  absl::Notification answered;
+  guard->Verify(timeout, [&](Status found) {
+    verdict = std::move(found);
+    answered.Notify();
+  });
+  answered.WaitForNotification();
+  return verdict;
+}
+
 }  // namespace
+
+Status VerifyOwnStore(System& system, Duration timeout) {
+  return Verify(system.Service<StoreGuards>().Own(), timeout);
+}
+
+Status VerifyGlobalStore(System& system, Duration timeout) {
+  return Verify(system.Service<StoreGuards>().Global(), timeout);
+}
 
 void AddLostStateProblems(LocalNode& node, v1::OverviewResponse& overview) {
   for (const auto& guard : node.system.Service<StoreGuards>().All()) {

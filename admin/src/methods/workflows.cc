@@ -10,6 +10,7 @@
 #include "base/fields.h"
 #include "base/text.h"
 #include "methods/method.h"
+#include "methods/store_loss.h"
 #include "quern/cluster/internal/stored_grains.h"
 #include "quern/runtime/internal/encoded_target.h"
 #include "quern/runtime/internal/handler_access.h"
@@ -120,7 +121,10 @@ class WorkflowList {
 
 Status ListWorkflows(const Call& call, const v1::WorkflowsRequest& request,
                      v1::WorkflowsResponse& response) {
-  return WorkflowList(call, request, response).Fill();
+  const Status listed = WorkflowList(call, request, response).Fill();
+  Status intact = VerifyOwnStore(call.node.system, call.timeout / 2);
+  if (intact.ok()) intact = VerifyGlobalStore(call.node.system, call.timeout / 2);
+  return intact.ok() ? listed : intact;
 }
 
 }  // namespace

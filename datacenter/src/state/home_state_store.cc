@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "quern/cluster/internal/store_guards.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/history_tables.h"
 #include "quern/runtime/internal/record_format.h"
@@ -57,6 +58,7 @@ class HomeStateStore::Impl final : public HistoryStore {
     metrics_ = MirrorMetrics::Of(system);
     metrics_->Set([this] { return stats(); });
     if (!context_.has_value()) return;
+    context_->own_guard = system.Service<cluster::internal::StoreGuards>().Own();
     system.Service<quern::internal::OwedWakeUpsSlot>().Set(context_->owed_wake_ups);
     // The System may outlive this object, whose executor then drops the request.
     system.Service<quern::internal::StateCopies>().Set(

@@ -17,11 +17,22 @@ void Reconciliation::Start() {
 
 void Reconciliation::List(std::string kind, std::function<void(const States&)> next) {
   listing_ = true;
-  auto listed = context_.executor->Wrap<StatusOr<States>>(
+  auto take = context_.executor->Wrap<StatusOr<States>>(
       [self = shared_from_this(), next = std::move(next)](const StatusOr<States>& states) {
         self->listing_ = false;
         states.ok() ? next(*states) : self->End(states.status());
       });
+  // A store that has lost state may list old working copies, or too few. One audit follows the first listing.
+  auto listed = [guard = context_.own_guard, is_first = next_shard_ == 0,
+                 take = std::move(take)](StatusOr<States> states) {
+    const bool is_trusted =
+        guard == nullptr ||
+        (!is_first && guard->finding() == cluster::StoreGuard::Finding::kIntact);
+    if (is_trusted || !states.ok()) return take(std::move(states));
+    guard->Verify(kMirrorListTimeout, [take, states](const Status& verdict) {
+      verdict.ok() ? take(states) : take(verdict);
+    });
+  };
   const HomeStateStoreOptions& options = context_.options;
   if (options.list_own) return options.list_own(kind, kMirrorListTimeout, std::move(listed));
   cluster::ListStoredStates(*options.own_plane, options.cluster, kind, kMirrorListTimeout,

@@ -12,7 +12,6 @@
 #include "quern/datacenter/global_plane_health.h"
 #include "quern/datacenter/home_state_store.h"
 #include "quern/runtime/internal/owed_wake_ups.h"
-#include "quern/runtime/internal/store_front.h"
 #include "quern/support/scoped_executor.h"
 
 namespace quern::datacenter {
@@ -22,12 +21,11 @@ struct StateContext {
   StateContext(Executor& inner, const HomeStateStoreOptions& given)
       : options(given),
         executor(std::make_shared<support::ScopedExecutor>(inner)),
-        on_plane{OnPlane(inner, /*for_copies=*/false), OnPlane(inner, /*for_copies=*/true)},
+        on_plane{OnPlane(inner), OnPlane(inner)},
         global(options.global_store != nullptr ? options.global_store->store() : *on_plane[0]),
-        copies(options.global_store != nullptr ? quern::internal::StoreFront::ForCopies(global)
-                                               : *on_plane[1]) {}
+        copies(options.global_store != nullptr ? global : *on_plane[1]) {}
 
-  std::unique_ptr<StateStore> OnPlane(Executor& inner, bool for_copies) const {
+  std::unique_ptr<StateStore> OnPlane(Executor& inner) const {
     if (options.global_store != nullptr) return nullptr;
     return std::make_unique<cluster::ControlPlaneStateStore>(
         *options.global, inner,
@@ -36,8 +34,7 @@ struct StateContext {
                                                .clock = options.clock,
                                                .random = options.random,
                                                .claims_max = kGlobalStateClaimsMax,
-                                               .guard = options.global_guard,
-                                               .replaces_lost_records = for_copies});
+                                               .guard = options.global_guard});
   }
 
   // Reads a global record, as StateCatalog::Find() does.
@@ -64,6 +61,7 @@ struct StateContext {
   // their refused writes.
   StateStore& copies;
   std::shared_ptr<const GlobalPlaneHealth> health;  // null, or set before the first claim
+  std::shared_ptr<cluster::StoreGuard> own_guard;   // likewise
   const std::shared_ptr<quern::internal::OwedWakeUps> owed_wake_ups =
       std::make_shared<quern::internal::OwedWakeUps>();
 };

@@ -7,11 +7,15 @@
 #include "quern/cluster/internal/store_loss_texts.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/state_row.h"
-#include "quern/runtime/internal/store_front.h"
 #include "quern/runtime/state_catalog.h"
 
 namespace quern::internal {
 namespace {
+
+// Returns OK unless the guard has found a loss.
+Status RefusalBy(const SeparateGuard& guard) {
+  return guard.finding() == cluster::StoreGuard::Finding::kLost ? guard.LastVerdict() : Status();
+}
 
 class GuardedStore : public StateStore {
  public:
@@ -19,9 +23,8 @@ class GuardedStore : public StateStore {
   using Saved = std::function<void(StatusOr<StateClaim>)>;
   using SavedAll = std::function<void(StatusOr<std::vector<StateClaim>>)>;
 
-  GuardedStore(StateStore& store, std::shared_ptr<SeparateGuard> guard,
-               bool replaces_lost_records = false)
-      : store_(store), guard_(std::move(guard)), replaces_lost_records_(replaces_lost_records) {}
+  GuardedStore(StateStore& store, std::shared_ptr<SeparateGuard> guard)
+      : store_(store), guard_(std::move(guard)) {}
 
   void Claim(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done) override {
     if (id.kind == kStoreKind) return store_.Claim(id, epoch, timeout, std::move(done));
@@ -91,13 +94,11 @@ class GuardedStore : public StateStore {
   }
 
   Status MayWrite(const GrainId& id) const {
-    const bool is_lost = guard_->finding() == cluster::StoreGuard::Finding::kLost;
-    if (!is_lost || replaces_lost_records_ || id.kind == kStoreKind) return absl::OkStatus();
-    return guard_->LastVerdict();
+    return id.kind == kStoreKind ? absl::OkStatus() : RefusalBy(*guard_);
   }
 
   void ClaimAndVerify(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done) const {
-    if (!replaces_lost_records_) done = UnlessLost(timeout, std::move(done));
+    done = UnlessLost(timeout, std::move(done));
     if (!guard_->audit().HasUncheckedWrite(id))
       return store_.Claim(id, epoch, timeout, std::move(done));
     const Time deadline = TimeAfter(SystemClock().Now(), timeout);
@@ -142,30 +143,33 @@ class GuardedStore : public StateStore {
 
   StateStore& store_;
   const std::shared_ptr<SeparateGuard> guard_;
-  const bool replaces_lost_records_;
 };
 
-class GuardedCatalog final : public GuardedStore, public StateCatalog, public StoreFront {
+class GuardedCatalog final : public GuardedStore, public StateCatalog {
  public:
   GuardedCatalog(StateStore& states, StateCatalog& catalog,
                  const std::shared_ptr<SeparateGuard>& guard)
-      : GuardedStore(states, guard),
-        catalog_(catalog),
-        copies_(states, guard, /*replaces_lost_records=*/true) {}
+      : GuardedStore(states, guard), catalog_(catalog), guard_(guard) {}
 
   StateStore& store() override { return *this; }
-  StateStore& copies() override { return copies_; }
   void Find(const GrainId& id, Duration timeout,
             std::function<void(StatusOr<StoredState>)> done) override {
-    catalog_.Find(id, timeout, std::move(done));
+    if (id.kind == kStoreKind) return catalog_.Find(id, timeout, std::move(done));
+    catalog_.Find(id, timeout,
+                  [guard = guard_, done = std::move(done)](StatusOr<StoredState> found) {
+                    const Status lost = RefusalBy(*guard);
+                    lost.ok() ? done(std::move(found)) : done(lost);
+                  });
   }
   Status ForEach(std::string_view kind, Duration timeout, const Visitor& visit) override {
-    return catalog_.ForEach(kind, timeout, visit);
+    Status status = RefusalBy(*guard_);
+    if (status.ok()) status = catalog_.ForEach(kind, timeout, visit);
+    return status.ok() ? RefusalBy(*guard_) : status;
   }
 
  private:
   StateCatalog& catalog_;
-  GuardedStore copies_;
+  const std::shared_ptr<SeparateGuard> guard_;
 };
 
 }  // namespace

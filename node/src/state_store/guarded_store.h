@@ -1,5 +1,5 @@
 // The front of a separate state store. It tells a guard of all writes, and asks it before it grants a claim.
-// While a loss is not accepted, it refuses all claims and writes of grains. Thread-safe.
+// While a loss is not accepted, it refuses all claims, reads and writes of grains. Thread-safe.
 
 #ifndef QUERN_NODE_SRC_STATE_STORE_GUARDED_STORE_H_
 #define QUERN_NODE_SRC_STATE_STORE_GUARDED_STORE_H_

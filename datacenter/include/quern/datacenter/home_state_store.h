@@ -68,7 +68,7 @@ struct HomeStateStoreOptions {
   Clock* clock = &SystemClock();
   Random* random = &SystemRandom();  // its Next() must be thread-safe
   Logger* logger = &NullLogger();
-  // Refuses global grains without stored state after `global` has lost state (quern/cluster/store_guard.h).
+  // Refuses global grains and the mirror's copies after `global` has lost state (quern/cluster/store_guard.h).
   std::shared_ptr<cluster::StoreGuard> global_guard = nullptr;
   // A store that all datacenters share. It takes the place of `global`, and takes states of that size.
   StateCatalog* global_store = nullptr;

@@ -5,6 +5,7 @@
 #ifndef QUERN_CLUSTER_INTERNAL_STORE_GUARDS_H_
 #define QUERN_CLUSTER_INTERNAL_STORE_GUARDS_H_
 
+#include <initializer_list>
 #include <map>
 #include <memory>
 #include <string>
@@ -29,6 +30,8 @@ inline constexpr char kGlobalStore[] = "global_control_plane";
 inline constexpr char kOwnDatabase[] = "state_store";
 inline constexpr char kGlobalDatabase[] = "global_state_store";
 inline constexpr char kRegionStore[] = "region_state_store";  // a database or NATS
+// The streams of durable queues and topics.
+inline constexpr char kDurableStore[] = "durable_store";
 // The store of a kind has the name of the first kind that uses it, after this.
 inline constexpr std::string_view kKindStorePrefix = "kind.";
 
@@ -44,6 +47,12 @@ class StoreGuards : public SystemService {
   std::vector<std::shared_ptr<StoreGuard>> All() const {
     const absl::MutexLock lock(&mutex_);
     return guards_;
+  }
+
+  // Return the guard of the node's own states, or that of the global grains' states. Each may be null.
+  std::shared_ptr<StoreGuard> Own() const { return FirstOf({kOwnDatabase, kOwnStore}); }
+  std::shared_ptr<StoreGuard> Global() const {
+    return FirstOf({kRegionStore, kGlobalDatabase, kGlobalStore});
   }
 
   // Sets StoreHealth::failure of a database.
@@ -75,6 +84,15 @@ class StoreGuards : public SystemService {
   }
 
  private:
+  std::shared_ptr<StoreGuard> FirstOf(std::initializer_list<std::string_view> names) const {
+    for (const std::string_view name : names) {
+      for (const auto& guard : All()) {
+        if (guard->name() == name) return guard;
+      }
+    }
+    return nullptr;
+  }
+
   std::map<std::string, StoreHealth> Healths() const {
     absl::ReleasableMutexLock lock(&mutex_);
     std::map<std::string, StoreHealth> all = databases_;
