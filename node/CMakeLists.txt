@@ -59,6 +59,7 @@ quern_cc_library(
     src/control_plane/replace_file.cc
     src/control_plane/server_source.cc
     src/control_plane/source_options.cc
+    src/control_plane/stream_guard.cc
     src/homes/home_check.cc
     src/homes/home_guard.cc
     src/homes/home_note.cc

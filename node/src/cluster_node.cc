@@ -320,7 +320,7 @@ Status ClusterNode::Impl::StartSystem() {
 
 Status ClusterNode::Impl::PrepareSystem() {
   if (Status traces = internal::StartNodeTracing(*system_, options_); !traces.ok()) return traces;
-  if (Status guarded = guards_.Attach(*system_); !guarded.ok()) return guarded;
+  if (Status guarded = guards_.Attach(*system_, *records_); !guarded.ok()) return guarded;
   stores_.Attach(*system_);
   lost_values_.Attach(*system_);
   StateCatalog* const database = stores_.own().catalog.get();

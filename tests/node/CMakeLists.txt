@@ -52,7 +52,7 @@ if(TARGET quern_node AND TARGET quern_sqlite_state_store)
                 LABELS integration TIMEOUT 120)
 endif()
 if(TARGET quern_node AND TARGET quern_control_plane_nats)
-  quern_cc_test(NAME quern_start_checks_test SRCS first_choice_test.cc safe_defaults_test.cc start_checks_test.cc DEPS quern::node quern::control_plane_nats quern::channel_nats
+  quern_cc_test(NAME quern_start_checks_test SRCS first_choice_test.cc lost_streams_test.cc safe_defaults_test.cc start_checks_test.cc DEPS quern::node quern::control_plane_nats quern::channel_nats
                 LABELS integration TIMEOUT 120)
   target_include_directories(quern_start_checks_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
 endif()

@@ -208,6 +208,8 @@ class PartsTest(BackupTest):
         self.quern("restore", self.file, "--to", SERVERS.nats(), "--replace")
 
         self.assertIn("10 states, 2 jobs", self.quern("backup", self.file, "--from", SERVERS.nats()))
+        with self.bank(SERVERS.nats()) as bank:  # the shorter queue is no loss
+            self.assertEqual(bank.do("take", 2), "0 1")
 
     def test_a_target_without_queues_is_refused_unless_only_states_are_wanted(self):
         self.quern("backup", self.file, "--from", self.filled(SERVERS.nats(), jobs=2))

@@ -92,4 +92,24 @@ Status WriteControlRecord(PlaneStore& plane, const StoredState& part) {
   return plane.Overwrite(cluster::Table::kControl, {key, part.snapshot.data});
 }
 
+Status ForgetStreams(PlaneStore& plane, bool with_topics) {
+  const StoreOwner& owner = plane.owner();
+  const std::string prefix = cluster::EscapeKeyToken(owner.cluster) + ".stream";
+  const auto notes = plane.List(cluster::Table::kControl, prefix);
+  if (!notes.ok()) return notes.status();
+  // The name of a stream is PLACE-KIND-..
+  const size_t kind_at = prefix.size() + 1 + owner.Place().size() + 1;
+  for (const cluster::Record& note : *notes) {
+    const std::string kind = note.key.substr(std::min(kind_at, note.key.size()));
+    if (!with_topics && (kind.starts_with("log-") || kind.starts_with("positions-"))) continue;
+    const auto result = PlaneStore::Await<cluster::CasResult>([&](auto done) {
+      plane.control_plane().Delete(cluster::Table::kControl, note.key, note.revision,
+                                   kStoreCallTimeout, done);
+    });
+    if (result.outcome != cluster::CasOutcome::kApplied)
+      return absl::UnavailableError("cannot delete " + note.key + ": " + result.detail);
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace quern::tools

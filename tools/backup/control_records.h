@@ -14,6 +14,9 @@ Status ReadControlRecords(PlaneStore& plane, const RecordVisitor& visit);
 // Writes such a part. A datacenter that has a record keeps the drain and the labels that the part lacks.
 Status WriteControlRecord(PlaneStore& plane, const StoredState& part);
 
+// Deletes what nodes have noted of the streams that a restore has replaced, so that they report no loss.
+Status ForgetStreams(PlaneStore& plane, bool with_topics);
+
 }  // namespace quern::tools
 
 #endif  // QUERN_TOOLS_BACKUP_CONTROL_RECORDS_H_

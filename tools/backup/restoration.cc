@@ -177,7 +177,8 @@ class Restoration {
       return read;
     std::set<std::string> paths;
     for (const auto& [id, erasure] : erasures) paths.insert(id.ToString());
-    return queues_->Replace(streams, contents_.has_all_topics, paths);
+    const Status replaced = queues_->Replace(streams, contents_.has_all_topics, paths);
+    return replaced.ok() ? ForgetStreams(*plane_, contents_.has_all_topics) : replaced;
   }
 
   Status WriteStates(const RecordSource& records, const quern::internal::ErasedStates& erased) {

@@ -20,9 +20,10 @@ Examples
   quern accept-loss 3f2a9c1d5e7b                       with the id that quern check shows
   quern accept-loss 3f2a9c1d5e7b --node eu-west/web-1  for a store that this node uses
 
-While a store has lost state, all its grains answer DATA_LOSS. This command accepts one loss on all
-nodes, and cannot be undone: grains continue with older state, or start empty. If there is a backup,
-restore it instead. Without an id, the command only names the losses.
+While a store has lost state, all its grains answer DATA_LOSS, and so does a lost queue or topic.
+This command accepts one loss on all nodes, and cannot be undone: they continue with older contents,
+or start empty. If there is a backup, restore it instead. Without an id, the command only names the
+losses.
 
 The node must allow changes (QUERN_ADMIN_WRITABLE=yes). If none does, start one with
 QUERN_ACCEPT_LOSS=ID.
@@ -48,7 +49,7 @@ int RunAcceptLoss(std::vector<std::string> arguments) {
     text += "The loss in " + row.store() + " is accepted: " + row.loss() + ". ";
   }
   text += text.empty() ? "The stores of " + response.node() + " have no loss to accept."
-                       : "Its grains now continue with what is left.";
+                       : "Work now continues with what is left.";
   return session.ShowResult(response, Paragraph("", Printable(text), session.terminal().columns));
 }
 

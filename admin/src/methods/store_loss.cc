@@ -28,8 +28,10 @@ std::string DescribeStore(const LocalNode& node, const cluster::StoreGuard& guar
   if (name.starts_with(kKindStorePrefix)) {
     return "the store of the kind " + name.substr(kKindStorePrefix.size());
   }
-  const std::string store =
-      name == cluster::internal::kOwnDatabase ? "the state store" : "the control plane";
+  const std::string store = name == cluster::internal::kOwnDatabase ? "the state store"
+                            : name == cluster::internal::kDurableStore
+                                ? "the store of queues and topics"
+                                : "the control plane";
   const std::string& datacenter = node.facts.datacenter;
   return datacenter.empty() ? store : store + " of " + datacenter;
 }
@@ -106,8 +108,11 @@ void AddLostStateProblems(LocalNode& node, v1::OverviewResponse& overview) {
     v1::Problem& problem = *overview.add_problems();
     problem.set_severity(v1::Problem::CRITICAL);
     problem.set_id("state_lost");
-    problem.set_text(DescribeStore(node, *guard) + " has lost state (" +
-                     CleanText(loss, kLossTextBytesMax) + "), so its grains answer DATA_LOSS");
+    problem.set_text(
+        DescribeStore(node, *guard) + " has lost state (" + CleanText(loss, kLossTextBytesMax) +
+        "), so " +
+        (guard->name() == cluster::internal::kDurableStore ? "its calls" : "its grains") +
+        " answer DATA_LOSS");
     problem.set_advice(
         "Restore a backup (docs/operate/backup.md), or continue with what is left: " +
         CommandFor(node, loss));

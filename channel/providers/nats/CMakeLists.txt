@@ -13,6 +13,7 @@ quern_cc_library(
     src/jetstream_listing.cc
     src/jetstream_log_note.cc
     src/jetstream_log_room.cc
+    src/jetstream_loss_check.cc
     src/jetstream_pulls.cc
     src/jetstream_reads.cc
     src/jetstream_store.cc

@@ -3,6 +3,7 @@ list(APPEND hdrs
      include/quern/channel/durable_queue.h
      include/quern/channel/durable_store.h
      include/quern/channel/internal/durable_checks.h
+     include/quern/channel/internal/stream_witness.h
      include/quern/channel/internal/topic_pattern.h
      include/quern/channel/memory_durable_store.h
      include/quern/channel/topic_name.h)

@@ -26,6 +26,7 @@ constexpr RecordClass kClasses[] = {
     {Place::kCluster, "store_choice", "the state store of the nodes that start first"},
     {Place::kCluster, "first_store", "the first choice of a store for global states"},
     {Place::kCluster, "store_marks", "the last pulses of a state store"},
+    {Place::kCluster, "stream", "the last sequence of a queue or log"},
     {Place::kCluster, "global_era", "the era of the global control plane"},
     {Place::kCluster, "homes", "the lease of a datacenter"},
     {Place::kCluster, "region_of", "the region that stores a datacenter's home", Backup::kRecord},

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "control_plane/control_plane_source.h"
+#include "control_plane/node_guards.h"
 #include "control_plane/server_source.h"
 #include "options/environment.h"
 #include "options/option_errors.h"
@@ -73,11 +74,14 @@ class MembersSource : public ControlPlaneSource {
   cluster::ControlPlane* StatesPlane() const override { return states_.plane(); }
 
   StatusOr<std::shared_ptr<DurableStore>> Queues() override {
+    const auto witness = options_.guards->GuardStreams();
+    if (!witness.ok()) return witness.status();
     return JetStreamStore({.url = members_->url(),
                            .cluster = options_.Place(),
                            .replicas = NatsMembers::kCount,
                            .logger = options_.logger,
-                           .security = members_->security()});
+                           .security = members_->security(),
+                           .witness = *witness});
   }
 
   bool ServesOthers() const override { return members_->has_server(); }

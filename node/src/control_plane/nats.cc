@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "control_plane/control_plane_source.h"
+#include "control_plane/node_guards.h"
 #include "control_plane/server_source.h"
 #include "options/environment.h"
 #include "options/option_errors.h"
@@ -102,11 +103,14 @@ class NatsSource : public ControlPlaneSource {
   StatusOr<std::shared_ptr<DurableStore>> Queues() override {
     // Buckets with three replicas prove a third server, even if that is down and the URL lacks it.
     const bool has_three = options_.replicas == 0 && replicas_ >= ReplicaChoice::kUsual;
+    const auto witness = options_.guards->GuardStreams();
+    if (!witness.ok()) return witness.status();
     return JetStreamStore({.url = url_,
                            .cluster = options_.Place(),
                            .replicas = has_three ? ReplicaChoice::kUsual : options_.replicas,
                            .logger = options_.logger,
-                           .security = Security()});
+                           .security = Security(),
+                           .witness = *witness});
   }
 
   std::string ToString() const override { return shown_; }

@@ -5,11 +5,13 @@
 #include <optional>
 #include <utility>
 
+#include "control_plane/stream_guard.h"
 #include "options/environment.h"
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/internal/store_guards.h"
 #include "quern/cluster/run_and_wait.h"
+#include "quern/runtime/check.h"
 
 namespace quern::internal {
 namespace {
@@ -100,7 +102,30 @@ std::string NodeGuards::PinnedId(const std::string& name) const {
   return name == kOwnStore ? options_.control_plane_id : options_.global_control_plane_id;
 }
 
-Status NodeGuards::Attach(System& system) {
+StatusOr<std::shared_ptr<durable::StreamWitness>> NodeGuards::GuardStreams() {
+  QUERN_CHECK(system_ != nullptr && stream_thread_ == nullptr);
+  auto thread = remoting::AsioIo::Start({.name = "quern-streams", .spin = Duration::zero()});
+  if (!thread.ok()) return thread.status();
+  stream_thread_ = *std::move(thread);
+  auto& shown = system_->Service<cluster::internal::StoreGuards>();
+  std::shared_ptr<cluster::StoreGuard> own = shown.Own();
+  if (own != nullptr && own->name() != kOwnStore) own = nullptr;
+  const auto guard =
+      std::make_shared<StreamGuard>(StreamGuard::Options{.plane = *records_,
+                                                         .executor = *stream_thread_,
+                                                         .cluster = options_.cluster,
+                                                         .plane_guard = std::move(own),
+                                                         .accepts_losses = AcceptsLosses(options_),
+                                                         .accepted_losses = options_.accept_loss,
+                                                         .logger = logger_});
+  guarded_.push_back({stream_thread_.get(), nullptr, guard});
+  shown.Add(guard);
+  return guard;
+}
+
+Status NodeGuards::Attach(System& system, cluster::ControlPlane& records) {
+  system_ = &system;
+  records_ = &records;
   for (const std::string name : {kOwnStore, kGlobalStore, kRegionStore}) {
     const auto is_it = [&](const Guarded& guarded) { return guarded.guard->name() == name; };
     if (const auto found = std::ranges::find_if(guarded_, is_it); found != guarded_.end()) {

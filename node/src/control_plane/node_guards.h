@@ -12,6 +12,7 @@
 
 #include "control_plane/census_file.h"
 #include "control_plane/lost_values.h"
+#include "quern/channel/internal/stream_witness.h"
 #include "quern/cluster/store_guard.h"
 #include "quern/cluster_node.h"
 #include "quern/remoting/asio_io.h"
@@ -43,7 +44,11 @@ class NodeGuards {
 
   // Shows the guards in the metrics and the admin port of `system`. Call it after they have started.
   //   INVALID_ARGUMENT  An id is pinned for a plane that has no guard.
-  Status Attach(System& system);
+  Status Attach(System& system, cluster::ControlPlane& records);
+
+  // Starts the guard of durable queues and topics, with its notes in the `records` of Attach(). Call it once, after that.
+  //   RESOURCE_EXHAUSTED  The process may not start a thread.
+  StatusOr<std::shared_ptr<durable::StreamWitness>> GuardStreams();
 
  private:
   struct Guarded {
@@ -63,6 +68,9 @@ class NodeGuards {
   const ClusterNodeOptions& options_;
   LostValues& lost_values_;
   Logger& logger_;
+  System* system_ = nullptr;
+  cluster::ControlPlane* records_ = nullptr;
+  std::unique_ptr<remoting::AsioIo> stream_thread_;
   std::vector<Guarded> guarded_;
 };
 

@@ -102,7 +102,10 @@ void Calls::Attempt(const CallPtr& call) {
 // jsStreamCreateRequest). A consumer is created first, because that also corrects one that exists.
 void Calls::Prepare(const Resource& resource) {
   if (!resource.use.has_value()) return Create(resource, std::nullopt);
-  Send({resource.info}, kRequestTimeout, [=, this](const Answer& found) {
+  const auto describe = [=, this](OnAnswer then) {
+    Send({resource.info}, kRequestTimeout, std::move(then));
+  };
+  losses_.Run(resource.name, describe, [=, this](const Answer& found) {
     FindsNothing(found) ? Create(resource, replicas_.First()) : Created(resource, found);
   });
 }
@@ -177,6 +180,12 @@ void Calls::Send(const Request& request, Duration timeout, OnAnswer then) {
 
 void Calls::Ask(const CallPtr& call, Request request, OnAnswer then) {
   call->writing = request.writes;
+  if (request.writes) {
+    then = [this, subject = request.subject, then = std::move(then)](const Answer& answer) {
+      if (answer.write.sequence != 0) losses_.NoteWrite(subject, answer.write.sequence);
+      then(answer);
+    };
+  }
   Send(request, std::min(kRequestTimeout, call->deadline - clock_.Now()),
        [this, call, expected = request.expected, then = std::move(then),
         opens_reader =
@@ -275,6 +284,7 @@ void Calls::OnConnectionChanged() {
 
 void Calls::Close() {
   closed_ = true;
+  losses_.Close();
   for (const auto& [id, call] : std::map(calls_)) {
     Abort(call, absl::UnavailableError("the store was destroyed"));
   }

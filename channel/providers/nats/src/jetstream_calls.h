@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "jetstream_format.h"
+#include "jetstream_loss_check.h"
 #include "quern/cluster/internal/nats_client.h"
 #include "quern/cluster/internal/replica_choice.h"
 
@@ -63,11 +64,12 @@ class Calls {
   using OnAnswer = std::function<void(const Answer&)>;
 
   Calls(cluster::NatsClient& client, const Clock& clock, Logger& logger,
-        cluster::ReplicaChoice::Options replicas)
+        cluster::ReplicaChoice::Options replicas, std::shared_ptr<durable::StreamWitness> witness)
       : client_(client),
         clock_(clock),
         logger_(logger),
-        replicas_(std::move(replicas), clock, logger) {}
+        replicas_(std::move(replicas), clock, logger),
+        losses_(client, clock, std::move(witness)) {}
 
   void Start(const CallPtr& call);
 
@@ -119,6 +121,7 @@ class Calls {
   const Clock& clock_;
   Logger& logger_;
   cluster::ReplicaChoice replicas_;
+  LossCheck losses_;
   std::map<uint64_t, CallPtr> calls_;
   // These two are keyed by Resource::request, so other options prepare a resource anew.
   std::map<std::string, Prepared> prepared_;

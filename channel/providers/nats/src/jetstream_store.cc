@@ -48,11 +48,11 @@ class Store final : public DurableStore {
     client_ = owned_client_.get();
     Logger& logger = options.logger != nullptr ? *options.logger : *default_logger_;
     logger_ = &logger;
-    calls_.emplace(
-        *client_, clock(), logger,
-        cluster::ReplicaChoice::Options{options.replicas, kThirdServerGrace, [url = options.url] {
-                                          return cluster::NatsServers::Survey(url);
-                                        }});
+    calls_.emplace(*client_, clock(), logger,
+                   cluster::ReplicaChoice::Options{
+                       options.replicas, kThirdServerGrace,
+                       [url = options.url] { return cluster::NatsServers::Survey(url); }},
+                   options.witness);
     pulls_.emplace(*client_, *calls_, clock());
     reads_.emplace(*client_, *calls_, *pulls_, clock(), logger);
     room_.emplace(*this, *client_, *calls_, *reads_);

@@ -20,12 +20,18 @@
 
 namespace quern {
 
+namespace durable {
+class StreamWitness;
+}
+
 struct JetStreamStoreOptions {
   std::string url;                // as cluster::NatsControlPlaneOptions::url
   std::string cluster = "quern";  // stores with the same name share their queues and logs
   int replicas = 0;               // of new streams; 0: as in NatsControlPlaneOptions
   Logger* logger = nullptr;       // null: warnings and errors to standard error
   cluster::NatsSecurity security = {};
+  // Lets the store refuse a queue or log that the server has lost. A ClusterNode sets it for its own store.
+  std::shared_ptr<durable::StreamWitness> witness = nullptr;
 };
 
 // Returns a store. Never waits for a server.
