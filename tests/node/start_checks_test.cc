@@ -15,6 +15,8 @@
 #include "quern/cluster/keys.h"
 #include "quern/cluster_node.h"
 #include "quern/quern.h"
+#include "quern/runtime/memory_state_store.h"
+#include "state_store/store_choice.h"
 
 namespace quern::start_checks_test {
 namespace {
@@ -91,6 +93,46 @@ TEST_F(StartChecksTest, AnEmptyControlPlaneIsRefusedWhileAFormerMemberRuns) {
   EXPECT_EQ(Try(WithFolder(Options("b", own_))), "OK");
   running.reset();
   EXPECT_EQ(Try(WithFolder(Options("b", other_))), "OK");
+}
+
+TEST_F(StartChecksTest, AFileOfMembersThatCannotBeReadRefusesTheStart) {
+  const std::string file = folder_.path() + "/control_plane.bank.members";
+  std::filesystem::create_directory(file);
+
+  EXPECT_THAT(Try(WithFolder(Options("a", own_))), HasSubstr(file));
+
+  std::filesystem::remove(file);
+  EXPECT_EQ(Try(WithFolder(Options("a", own_))), "OK");
+}
+
+// Fails its first reads, and then shows the note of an unfinished restore if it has one.
+struct SlowCatalog : StateCatalog {
+  StateStore& store() override { return states; }
+  void Find(const GrainId& id, Duration, std::function<void(StatusOr<StoredState>)> done) override {
+    if (failures-- > 0) return done(absl::DeadlineExceededError("too slow"));
+    done(StoredState{.id = id, .exists = has_note});
+  }
+  Status ForEach(std::string_view, Duration, const Visitor&) override { return {}; }
+
+  MemoryStateStore states;
+  int failures = 0;
+  bool has_note = false;
+};
+
+TEST(RestoreCheckTest, ItIsUnavailableWhileTheNoteCannotBeReadAndRepeatsTheRead) {
+  System system({.name = "bank", .workers = 1});
+  SlowCatalog catalog;
+  cluster::internal::StoredGrains stores(system);
+  stores.Use({.cluster = "bank", .catalog = &catalog});
+  const auto check = [&](int failures, Duration timeout) {
+    catalog.failures = failures;
+    return internal::CheckRestoresAreComplete(stores, timeout).code();
+  };
+
+  EXPECT_EQ(check(1000, 1ms), absl::StatusCode::kUnavailable);
+  EXPECT_EQ(check(2, 60s), absl::StatusCode::kOk);
+  catalog.has_note = true;
+  EXPECT_EQ(check(2, 60s), absl::StatusCode::kFailedPrecondition);
 }
 
 TEST_F(StartChecksTest, AnEmptyControlPlaneIsRefusedWhileAFormerMemberHasLostItsOwn) {
