@@ -1,8 +1,11 @@
 // Rows and wake-ups follow a record wherever a HomeStateStore puts it.
 
+#include <sstream>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../runtime/shrinking_input.h"
 #include "../runtime/test_database.h"
 #include "quern/datacenter/global_state_catalog.h"
 #include "quern/runtime/internal/record_format.h"
@@ -216,6 +219,22 @@ TEST_F(HomeRowsTest, ACopyIntoTheGlobalStoreHasRowsAndWakeUps) {
   EXPECT_EQ(Found(1), "123|");
   ASSERT_EQ(Activate(1).Save("sent"), Status());
   EXPECT_EQ(WakeUps(rows()), "");
+}
+
+TEST_F(HomeRowsTest, AnInterruptedImportIntoTheGlobalStoreLeavesItsNote) {
+  Fill(0);
+  std::stringstream whole;
+  ASSERT_EQ(ExportStates(own_, whole).status(), Status());
+  ShrinkingInput shrinks(whole.str(), whole.str().size() - 1);
+  std::istream cut(&shrinks);
+  GlobalStateCatalog catalog(global_, {&own_});
+  std::ostringstream out;
+
+  ASSERT_TRUE(absl::IsDataLoss(ImportStates(cut, catalog).status()));
+
+  EXPECT_THAT(ExportStates(catalog, out).status().ToString(), HasSubstr("is incomplete"));
+  ASSERT_EQ(ImportStates(whole, catalog).status(), Status());
+  EXPECT_EQ(ExportStates(catalog, out).status(), Status());
 }
 
 TEST_F(HomeRowsTest, ARestoreGivesNoWakeUpsToWorkingCopiesAndFormerRecords) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "quern/cluster/internal/restore_note.h"
 #include "quern/runtime/internal/history_archive.h"
 #include "state/home_record.h"
 
@@ -122,6 +123,8 @@ class GlobalStateCatalog::Store final : public StateStore, public quern::interna
   // date. Neither is imported.
   void Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
             Saved done) override {
+    if (claim.id == cluster::internal::RestoreNoteId())
+      return global_.Save(claim, std::move(snapshot), timeout, std::move(done));
     HomeRecord record = HomeRecord::Decode(/*exists=*/true, std::move(snapshot));
     if (record.moved || claim.id.kind.starts_with(kMirrorKind)) return done(claim);
     record.version.reset();
@@ -129,6 +132,8 @@ class GlobalStateCatalog::Store final : public StateStore, public quern::interna
   }
 
   void Clear(const StateClaim& claim, Duration timeout, Saved done) override {
+    if (claim.id == cluster::internal::RestoreNoteId())
+      return global_.Clear(claim, timeout, std::move(done));
     HomeRecord cleared{.content = HomeRecord::Content::kCleared};
     if (KeepsHistory().ok()) cleared.snapshot.delete_events_to = quern::internal::kEventNumberMax;
     Write(claim, std::move(cleared), timeout, std::move(done));

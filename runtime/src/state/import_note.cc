@@ -13,6 +13,12 @@ constexpr char kImportNoteStart[] = "an import of ";
 
 GrainId ImportNoteId() { return {kStoreKind, "restoring"}; }
 
+// The catalog of global grains changes records, but passes this one on.
+bool KeepsImportNote(StateCatalog& catalog) {
+  const bool is_front = dynamic_cast<StateCatalog*>(&catalog.store()) != &catalog;
+  return KeepsNotes(catalog) || (is_front && dynamic_cast<RestoreTarget*>(&catalog) != nullptr);
+}
+
 }  // namespace
 
 bool KeepsNotes(StateCatalog& catalog) {
@@ -24,7 +30,7 @@ bool KeepsNotes(StateCatalog& catalog) {
 }
 
 StatusOr<std::optional<std::string>> ReadImportNote(StateCatalog& catalog, Duration timeout) {
-  if (!KeepsNotes(catalog)) return std::nullopt;
+  if (!KeepsImportNote(catalog)) return std::nullopt;
   const AuditCalls calls{.store = catalog.store(), .catalog = &catalog, .timeout = timeout};
   const StatusOr<StoredState> note = calls.Find(ImportNoteId());
   if (!note.ok()) return note.status();
@@ -32,7 +38,7 @@ StatusOr<std::optional<std::string>> ReadImportNote(StateCatalog& catalog, Durat
 }
 
 Status ImportNote::Begin() {
-  if (!KeepsNotes(to_)) return absl::OkStatus();
+  if (!KeepsImportNote(to_)) return absl::OkStatus();
   const StatusOr<std::optional<std::string>> read = ReadImportNote(to_, options_.timeout);
   if (!read.ok()) return read.status();
   if (const std::optional<std::string>& found = *read; found.has_value()) {
