@@ -130,7 +130,8 @@ Status Topics::CheckScope(std::string_view pattern, const SubscriptionOptions& o
   return durable::Explain(
       absl::FailedPreconditionError(
           "this node belongs to a datacenter, whose log lacks the messages of the others: set "
-          "SubscriptionOptions::local, and subscribe in each datacenter that publishes"),
+          "SubscriptionOptions::local or QUERN_LOCAL_SUBSCRIPTIONS=yes, and subscribe in each "
+          "datacenter that publishes"),
       "topic", pattern);
 }
 

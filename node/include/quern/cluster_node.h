@@ -325,6 +325,8 @@ struct ClusterNodeOptions {
   std::vector<std::string> gone_members = {};
   // Serves from a store of the program's own that rejects the records by which a loss would show.
   bool allow_unaudited_store = false;
+  // Sets SubscriptionOptions::local for all durable subscriptions of this node.
+  bool local_subscriptions = false;
 
   // Sends the passwords and tokens of NATS, etcd, ws:// and OTLP beyond loopback without TLS. `insecure`
   // implies it. For PostgreSQL, name an `sslmode` in its URL.

@@ -65,7 +65,7 @@ void PrepareSystem(System& system, const ClusterNodeOptions& options,
   system.network_port().SetServingUntil(kNever - Duration(1));
   UseDurableStore(system, queues);
   system.topics().SetNameClaims(SubscriptionLocks(system));
-  if (!options.datacenter.empty()) system.topics().NoteDatacenter();
+  if (!options.datacenter.empty() && !options.local_subscriptions) system.topics().NoteDatacenter();
   if (options.home != nullptr && !options.datacenter.empty())
     system.Service<ForeignStores>().NoteHomeRule();
   ServeErasures(system);

@@ -211,6 +211,8 @@ constexpr Setting kSettings[] = {
      "Datacenters that take over its homes, in order; empty: any"},
     {"failover_after", kAs<SpanOrNever, &Node::failover_after>,
      "How long successors wait after its lease has ended; never: until it is drained"},
+    {"local_subscriptions", kAs<YesOrNo, &Node::local_subscriptions>,
+     "Accepts that durable subscriptions get only the messages of this datacenter"},
     {"final_level", kAs<CountOrZero, &Node::final_level>,
      "Protocol level below which it will not be rolled back"},
     {"mirror_every", kAs<Span, &Node::mirror_every>,

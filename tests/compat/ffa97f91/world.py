@@ -16,6 +16,8 @@ PATIENCE = 120
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("QUERN_", "ETCD"))}
 # Tests run on the nats-server of the distribution, so they take the upgrade step for it.
 ENVIRONMENT["QUERN_ALLOW_OLD_NATS_SERVER"] = "yes"
+# The shop subscribes durably in a datacenter, so it takes the step of the changelog.
+ENVIRONMENT["QUERN_LOCAL_SUBSCRIPTIONS"] = "yes"
 SHOP = os.path.abspath(os.environ["QUERN_COMPAT_SHOP"])
 TOOL = os.path.abspath(os.environ.get("QUERN_COMPAT_TOOL", "quern"))
 
