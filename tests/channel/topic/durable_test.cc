@@ -240,6 +240,24 @@ TEST_F(DurableChannelTest, RefusalsHaveTheirReasons) {
       StatusIs(Code::kInvalidArgument, HasSubstr("durable topic")));
 }
 
+TEST_F(DurableChannelTest, NeitherAgeNorTriesNorFullDeadLettersDropAJob) {
+  queue_.jobs_max = 1;
+  State();
+  for (const char* job : {"first", "second"}) {
+    Send({job});
+    Run(30 * 24h);
+    const auto worker = Worker({.tries_max = 1});
+    EXPECT_THAT(worker.Receive(1s), IsOkAndHolds(job));
+    worker.Close(absl::InternalError("bad"));
+    Run(1min);
+  }
+
+  Run(30 * 24h);
+
+  EXPECT_THAT(State(), ElementsAre("1", "first, 1, INTERNAL: bad"));
+  EXPECT_EQ(log_.Count("the job stays queued"), 1);
+}
+
 TEST_F(DurableChannelTest, AStopWritesWhatIsBuffered) {
   const auto sender = process_->Send<Text>("jobs", {.buffer = 1000, .delivery = kDurable}).value();
   for (int i = 0; i < 999; ++i) sender.Send("job");
