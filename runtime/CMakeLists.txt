@@ -323,6 +323,7 @@ quern_cc_library(
     src/grain/store_turn.cc
     src/grain/store_window.cc
     src/grain/store_upgrade.cc
+    src/grain/tenure.cc
     src/grain/wake_state.cc
     src/grain/worker_pools.cc
     src/inspection/actor_queries.cc

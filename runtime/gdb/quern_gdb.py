@@ -181,7 +181,7 @@ def path_of(cell):
             actor = actor["parent_"].dereference()
         return "/" + "/".join(reversed(names))
     if kind == "Activation":
-        grain = pointer_to("Activation", cell).dereference()["id_"]
+        grain = pointer_to("Activation", cell).dereference()["tenure_"]["id_"]
         return text(grain["kind"]) + "/" + text(grain["key"])
     return "%s %d" % (kind, int(cell["id_"]))
 

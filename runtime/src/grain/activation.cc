@@ -1,6 +1,5 @@
 #include "grain/activation.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <absl/strings/cord.h>
@@ -14,15 +13,12 @@
 #include "grain/grain_lock.h"
 #include "grain/handler_chain.h"
 #include "grain/hazard_pointers.h"
-#include "grain/leaving_waits.h"
 #include "grain/unhandled_message.h"
 #include "grain/wake_state.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/event_stream.h"
 #include "quern/runtime/internal/interrupted_tell.h"
-#include "quern/runtime/lifecycle_events.h"
-#include "quern/runtime/logger.h"
 #include "record/record.h"
 #include "scheduler/worker.h"
 
@@ -39,9 +35,7 @@ Activation::Activation(ActivationOwner* owner, GrainServices* services, const Gr
     : MailboxCell(services, Environment::NextCellId()),
       owner_(owner),
       kind_(kind),
-      id_(std::move(id)),
-      epoch_(epoch),
-      home_lease_(services->home_leases().Of(epoch.home_term)),
+      tenure_(*services, std::move(id), epoch),
       object_(*this),
       idleness_(kind->options.idle_timeout),
       store_turn_(*this, kind->PacerAt(epoch), kStoreSignal) {
@@ -138,34 +132,20 @@ void Activation::RequestStop() {
 }
 
 ActivationEnd Activation::Abandon() {
-  abandoned_.store(true, std::memory_order_relaxed);
-  state_.store(ActivationState::kDeactivating, std::memory_order_release);
+  tenure_.Abandon();
   acceptance_.Close();
-  return {.why = FencedError(Path()),
-          .was_active = active_since_.load(std::memory_order_relaxed) != kNotYet};
-}
-
-Status Activation::FencedError(const std::string& operation) const {
-  if (abandoned()) return absl::UnavailableError(operation + ": its activation was ended by force");
-  const bool by_home = home_lease_ != nullptr && services().lease().valid();
-  return by_home ? HomeLeases::ExpiredError(operation) : NodeLease::ExpiredError(operation);
+  return {.why = FencedError(Path()), .was_active = tenure_.was_active()};
 }
 
 GrainInfo Activation::Info() const {
-  GrainInfo info{.id = id_, .epoch = epoch_, .state = state()};
-  // An activation may end without ever having been active.
-  const int64_t since = active_since_.load(std::memory_order_relaxed);
-  if (info.state != ActivationState::kActivating && since != kNotYet) {
-    info.active_since = Time(Duration(since));
-    info.idle = std::max(services().clock().Now() - idleness_.last_active(), Duration::zero());
-  }
+  GrainInfo info = tenure_.Info(idleness_.last_active());
   info.messages = acceptance_.waiting();
   return info;
 }
 
 void Activation::FillSender(SenderStamp* stamp) const {
-  stamp->grain = id_;
-  stamp->epoch = epoch_;
+  stamp->grain = grain_id();
+  stamp->epoch = epoch();
   stamp->actor_id = Cell::id();
 }
 
@@ -252,15 +232,11 @@ TurnResult Activation::Activate(Turn& turn, bool may_wait) {
     const bool is_slow = ReasonOf(activated) == Reason::kStorageUnavailable && !object_.refused() &&
                          services().clock().Now() - began >= kind_->options.state_timeout &&
                          services().store_counts().succeeded() != answers;
-    return End(turn, Tried("activate " + id_.ToString(), activated), /*gives_way=*/is_slow);
+    return End(turn, Tried("activate " + Path(), activated), /*gives_way=*/is_slow);
   }
   idleness_.Watch(*turn.worker, *this, kIdleSignal);
   store_turn_.OnActivated(turn.worker->now());
-  active_since_.store(idleness_.last_active().time_since_epoch().count(),
-                      std::memory_order_relaxed);
-  state_.store(ActivationState::kActive, std::memory_order_release);
-  services().events().PublishWith(
-      [&] { return GrainActivated{id_, epoch_, services().clock().Now()}; });
+  tenure_.NoteActive(idleness_.last_active());
   owner_->OnActivated(*this);
   return TurnResult::kContinue;
 }
@@ -448,41 +424,19 @@ TurnResult Activation::EndAlone(Turn& turn, Status why) {
   return TurnResult::kContinue;
 }
 
-void Activation::Deactivate(Turn& turn, Status* why) {
-  GrainHost& host = services().grain_host();
-  const bool waited_for = host.leaving_waits().AddQueued(*this);
-  const bool had_state = object_.state_lost().ok() && !abandoned();
-  if (Status saved = object_.AwaitHeldSaves(); had_state && !saved.ok()) *why = std::move(saved);
-  const Status ended = object_.Deactivate(turn, *why);
-  if (had_state && !object_.state_lost().ok()) {
-    host.last_saves().NoteFailed(id_, object_.state_lost());
-  }
-  if (waited_for) host.leaving_waits().Remove(*this);
-  if (!ended.ok()) {
-    services().logger().Log(LogLevel::kError, "OnDeactivate failed",
-                            {{"grain", id_}, {"error", ended.ToString()}});
-  }
-}
-
 // The order matters: stop accepting messages, end the grain, then hand back its remaining messages.
 TurnResult Activation::End(Turn& turn, Status why, bool gives_way) {
   if (lock_ != nullptr) lock_->Break();
-  ActivationEnd end{.why = std::move(why),
-                    .was_active = active_since_.load(std::memory_order_relaxed) != kNotYet};
-  state_.store(ActivationState::kDeactivating, std::memory_order_release);
+  ActivationEnd end{.why = std::move(why), .was_active = tenure_.was_active()};
+  tenure_.NoteEnding();
   acceptance_.Close();
   services().grain_host().hazard_pointers().AwaitNone(this);
   idleness_.StopWatching();
   turn.cancellable = false;  // so that OnDeactivate can still ask and save
-  const auto now = [&] { return services().clock().Now(); };
-  if (end.was_active) Deactivate(turn, &end.why);
+  if (end.was_active) object_.Deactivate(turn, &end.why);
   object_.Destroy();
   store_turn_.Cancel();
-  if (end.was_active) {
-    services().events().PublishWith([&] { return GrainDeactivated{id_, epoch_, end.why, now()}; });
-  } else if (!gives_way) {
-    services().events().PublishWith([&] { return GrainActivationFailed{id_, end.why, now()}; });
-  }
+  if (!gives_way) tenure_.NoteEnded(end.why);
   end.refused_by_grain = object_.refused();
   end.gave_way = gives_way;
   CellPtr<GrainProxyCell> proxy;

@@ -9,7 +9,7 @@
 //                 that are still queued go back to the owner
 //
 // The parts with a state of their own are the object of the grain class (GrainObject), the accepted
-// messages (AcceptanceGate), a requested end (Deactivation), Idleness, the StoreTurn and the GrainLock.
+// messages (AcceptanceGate), a requested end (Deactivation), Idleness, the Tenure, the StoreTurn and the GrainLock.
 //
 // The owner (the grain host) holds a reference to the cell from Begin() until OnEnded(). Offer(),
 // RequestEnd() and the accessors are thread-safe. Everything else may be called only on the
@@ -36,6 +36,7 @@
 #include "grain/idleness.h"
 #include "grain/services.h"
 #include "grain/store_turn.h"
+#include "grain/tenure.h"
 #include "quern/runtime/grain_info.h"
 #include "quern/runtime/network_port.h"
 
@@ -103,24 +104,19 @@ class Activation final : public MailboxCell {
   ActivationEnd Abandon();
   // Ends the activation, because one of its HeldSaves has failed. Thread-safe.
   void NoteSaveFailed() { Signal(kSaveFailedSignal); }
-  bool abandoned() const { return abandoned_.load(std::memory_order_relaxed); }
+  bool abandoned() const { return tenure_.abandoned(); }
 
-  const GrainId& grain_id() const { return id_; }
-  const Epoch& epoch() const { return epoch_; }
+  const GrainId& grain_id() const { return tenure_.id(); }
+  const Epoch& epoch() const { return tenure_.epoch(); }
   const GrainKind& kind() const { return *kind_; }
-  ActivationState state() const { return state_.load(std::memory_order_acquire); }
+  ActivationState state() const { return tenure_.state(); }
   GrainInfo Info() const;
   AcceptanceGate& acceptance() { return acceptance_; }
   StoreTurn& store_turn() { return store_turn_; }
 
-  // Returns true while the lease of the node is valid, and that of the grain's home if it has one,
-  // unless it is abandoned. Thread-safe.
-  [[gnu::always_inline]] bool MayServe() const {
-    return services().lease().valid() && (home_lease_ == nullptr || home_lease_->valid()) &&
-           !abandoned();
-  }
-  // Returns the error for `operation` after MayServe() was false. Thread-safe.
-  Status FencedError(const std::string& operation) const;
+  // As those of Tenure.
+  [[gnu::always_inline]] bool MayServe() const { return tenure_.MayServe(); }
+  Status FencedError(const std::string& operation) const { return tenure_.FencedError(operation); }
 
   // Called by the grain, on its turn.
   GrainObject& object() { return object_; }
@@ -144,7 +140,7 @@ class Activation final : public MailboxCell {
   void SetScreened(bool) override {}
 
   // Cell:
-  std::string Path() const override { return id_.ToString(); }
+  std::string Path() const override { return grain_id().ToString(); }
   std::string_view PathView() override {
     return path_.Get([this] { return Path(); });
   }
@@ -205,24 +201,16 @@ class Activation final : public MailboxCell {
   // Ends the activation after a failure. Suspended handlers are cancelled.
   TurnResult EndAlone(Turn& turn, Status why);
   TurnResult End(Turn& turn, Status why, bool gives_way = false);
-  // Waits for the last saves of the handlers, and runs OnDeactivate. A failed save replaces `*why`.
-  void Deactivate(Turn& turn, Status* why);
 
   ActivationOwner* const owner_;
   const GrainKind* const kind_;
-  const GrainId id_;
-  const Epoch epoch_;
-  const NodeLease* const home_lease_;  // null unless the home can fail over
+  Tenure tenure_;
   GrainObject object_;
   Deactivation deactivation_;
   Idleness idleness_;
   StoreTurn store_turn_;
   AcceptanceGate acceptance_;
 
-  static constexpr int64_t kNotYet = INT64_MIN;
-  std::atomic<int64_t> active_since_{kNotYet};
-  std::atomic<ActivationState> state_{ActivationState::kActivating};
-  std::atomic<bool> abandoned_{false};
   bool wants_to_move_ = false;
   Lazy<const std::string> path_;
   std::unique_ptr<MailboxExtras> mailbox_extras_;

@@ -8,7 +8,9 @@
 
 #include "grain/activation.h"
 #include "grain/eager_note.h"
+#include "grain/grain_host.h"
 #include "grain/kind_registration.h"
+#include "grain/leaving_waits.h"
 #include "grain/name_keeper.h"
 #include "grain/record_write.h"
 #include "grain/store_call.h"
@@ -117,7 +119,7 @@ Status GrainObject::Activate(Turn& turn) {
   turn.cancelled = activation_.StopRequested();  // a cancellation by the limit came too late
   if (options.placement.relocation != Relocation::kEager) return absl::OkStatus();
   Status kept = activation_.RunGuarded(turn, "its listing", [&](Context&) { return KeepEager(); });
-  if (!kept.ok()) Deactivate(turn, kept).IgnoreError();
+  if (!kept.ok()) RunOnDeactivate(turn, kept).IgnoreError();
   return kept;
 }
 
@@ -202,7 +204,21 @@ Status GrainObject::ClaimState(System& system) {
   return record()->Load(*this, *std::move(claimed));
 }
 
-Status GrainObject::Deactivate(Turn& turn, const Status& why) {
+void GrainObject::Deactivate(Turn& turn, Status* why) {
+  GrainHost& host = activation_.services().grain_host();
+  const GrainId& id = activation_.grain_id();
+  const bool waited_for = host.leaving_waits().AddQueued(activation_);
+  const bool had_state = state_lost_.ok() && !activation_.abandoned();
+  if (Status saved = AwaitHeldSaves(); had_state && !saved.ok()) *why = std::move(saved);
+  const Status ended = RunOnDeactivate(turn, *why);
+  if (had_state && !state_lost_.ok()) host.last_saves().NoteFailed(id, state_lost_);
+  if (waited_for) host.leaving_waits().Remove(activation_);
+  if (ended.ok()) return;
+  activation_.services().logger().Log(LogLevel::kError, "OnDeactivate failed",
+                                      {{"grain", id}, {"error", ended.ToString()}});
+}
+
+Status GrainObject::RunOnDeactivate(Turn& turn, const Status& why) {
   return activation_.RunGuarded(turn, "OnDeactivate", [&](Context&) {
     instance_.grain->OnDeactivate(why);
     if (has_eager_note_ && why.ok()) DeleteEagerNote(activation_);

@@ -4,7 +4,7 @@
 //   GrainObject object(activation);
 //   Status active = object.Activate(turn);             // constructs, claims the State, OnActivate
 //   ...                                                // handlers run on object.self()
-//   object.Deactivate(turn, why);                      // OnDeactivate
+//   object.Deactivate(turn, &why);                     // OnDeactivate
 //   object.Destroy();
 //
 // May be used only on the activation's turns, except for in_store() and output(), which are thread-safe.
@@ -40,8 +40,8 @@ class GrainObject final : public RecordHost {
   // Otherwise fails with the error of the last try.
   Status Activate(Turn& turn);
 
-  // Runs OnDeactivate. Fails if it throws. Suspends.
-  Status Deactivate(Turn& turn, const Status& why);
+  // Waits for the last saves of the handlers, and runs OnDeactivate. A failed save replaces `*why`. Suspends.
+  void Deactivate(Turn& turn, Status* why);
 
   // Destroys the object and then its timers. Retires the record of a grain without a state.
   void Destroy();
@@ -92,6 +92,8 @@ class GrainObject final : public RecordHost {
   // Tries once. Asks made by OnActivate expire at `until`.
   Status TryToActivate(Turn& turn, Time until);
   Status Construct(Turn& turn);
+  // Fails if the hook throws.
+  Status RunOnDeactivate(Turn& turn, const Status& why);
   Status ClaimState(System& system);
   KindRegistration& registration() const;
   // Waits until the grain would return after a crash.
