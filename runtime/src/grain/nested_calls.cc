@@ -43,9 +43,7 @@ Status NestedCalls::BeforeSend(Cell& target, Envelope& envelope) {
   const auto* const grain = target.is_proxy() ? dynamic_cast<GrainProxyCell*>(&target) : nullptr;
   // The commit of a transaction is a save of its caller.
   const bool is_for_lock = grain != nullptr && grain->wire()->kind == transaction::LockApi::kKind;
-  // This message only makes a shard of schedules look at its store.
-  const bool is_poll = envelope.signature->message_name == "quern::schedule::Poll";
-  if (envelope.signature->is_read || is_for_lock || is_poll) return absl::OkStatus();
+  if (envelope.signature->is_read || is_for_lock) return absl::OkStatus();
   const WireEntry* const wire = grain == nullptr ? nullptr : grain->wire()->Find(envelope);
   absl::ReleasableMutexLock lock(&mutex_);
   ++sent_;

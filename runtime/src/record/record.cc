@@ -174,19 +174,13 @@ Status Record::Apply(RecordValue::Encoded* value, std::span<const Collected> cha
 // A wake-up ends only at the front of the queue, so it cannot end between this check and the write.
 Status Record::Admit(const Collected& collected) {
   const PartChange& change = collected.change;
-  const HarmlessCalls harmless;
+  const HarmlessCalls harmless;  // a handler with a key may run again after a needless wake-up
   const PastTransaction past;
   Status admitted = change.admit ? change.admit() : absl::OkStatus();
   if (!admitted.ok() || !change.adds_work) return admitted;
   has_new_work_ = true;
   may_lack_wake_up_ = false;
   if (std::exchange(has_wake_up_, true)) return admitted;
-  // A needless wake-up is harmless, so a handler with a key may run again after it.
-  ScheduledTurn* const turn = CurrentScheduledTurn();
-  CallKeys* const keys = turn == nullptr ? nullptr : std::exchange(turn->keys, nullptr);
-  const absl::Cleanup with_keys = [turn, keys] {
-    if (turn != nullptr) turn->keys = keys;
-  };
   return collected.part->ArrangeWakeUp(image_.keeps_rows()).status();
 }
 

@@ -86,6 +86,7 @@ const GrainId& OwnActivation::id() const { return activation_->grain_id(); }
 const Epoch& OwnActivation::epoch() const { return activation_->epoch(); }
 
 HarmlessCalls::HarmlessCalls() {
+  if (Turn* const turn = CurrentTurn()) keys_ = std::exchange(turn->keys, nullptr);
   if (const HandlerEffects* effects = EffectsOfCaller(); effects != nullptr) {
     acted_ = effects->acted();
     asked_ = effects->asked();
@@ -93,6 +94,7 @@ HarmlessCalls::HarmlessCalls() {
 }
 
 HarmlessCalls::~HarmlessCalls() {
+  if (keys_ != nullptr) CurrentTurn()->keys = keys_;
   if (HandlerEffects* effects = EffectsOfCaller(); effects != nullptr)
     effects->Restore(acted_, asked_);
 }

@@ -24,6 +24,7 @@ class System;
 namespace quern::internal {
 
 class Activation;
+class CallKeys;
 class Cell;
 struct Signature;
 
@@ -81,7 +82,8 @@ class OwnActivation {
 };
 
 // While it lives, what the calling handler saves or sends does not count as one of its effects, after
-// which its caller would not get UNAVAILABLE. It is for calls of the runtime that may be repeated.
+// which its caller would not get UNAVAILABLE, and an idempotency key does not see it. It is for calls of the
+// runtime that may be repeated.
 class HarmlessCalls {
  public:
   HarmlessCalls();
@@ -92,6 +94,7 @@ class HarmlessCalls {
  private:
   bool acted_ = false;
   bool asked_ = false;
+  CallKeys* keys_ = nullptr;
 };
 
 // A message that every grain takes, whatever its Api. The record of the grain handles it, and the
