@@ -9,6 +9,15 @@
 #include "schedule/wake_up.h"
 
 namespace quern::outbox {
+namespace {
+
+Status FailedBeforeItsSave(const GrainId& id) {
+  return absl::UnavailableError(
+      "a handler of " + id.ToString() +
+      " has failed between Send() and its save, so the grain continues from its stored state");
+}
+
+}  // namespace
 
 OutboxPart::OutboxPart(GrainBase* grain, internal::OwnActivation own,
                        std::vector<MessageType> types)
@@ -24,15 +33,24 @@ void OutboxPart::Stage(StatusOr<Outgoing> message) {
     if (end.failed && end.is_last) TakeBack();
     return absl::OkStatus();
   };
-  internal::AtHandlerEnd(this, take_back);
+  if (!internal::AtHandlerEnd(this, take_back)) return;
+  if (fate_ == nullptr) fate_ = std::make_shared<std::atomic<Fate>>(Fate::kUnsaved);
+  internal::AtLateFailure([fate = fate_, id = grain_.id()] {
+    Fate unsaved = Fate::kUnsaved;
+    const bool takes_back = fate->compare_exchange_strong(unsaved, Fate::kTakenBack);
+    return takes_back ? FailedBeforeItsSave(id) : Status();
+  });
+}
+
+bool OutboxPart::ClaimStaged() {
+  const auto fate = std::exchange(fate_, nullptr);
+  return fate == nullptr || fate->exchange(Fate::kSaved) != Fate::kTakenBack;
 }
 
 // The handler may have changed the value, too, which must not be saved without its messages.
 void OutboxPart::TakeBack() const {
   if (!grain_.state_lost().ok() || (staged_.empty() && mistake_.ok())) return;
-  grain_.LoseState(absl::UnavailableError(
-      "a handler of " + grain_.id().ToString() +
-      " has failed between Send() and its save, so the grain continues from its stored state"));
+  grain_.LoseState(FailedBeforeItsSave(grain_.id()));
 }
 
 size_t OutboxPart::Discard(const GrainId& receiver) {
@@ -44,6 +62,7 @@ size_t OutboxPart::Discard(const GrainId& receiver) {
 
 std::function<void()> OutboxPart::Erase() {
   staged_.clear();
+  ClaimStaged();
   mistake_ = absl::OkStatus();
   return [this] { relay_.WithLanes([](Lanes& lanes) { lanes.DiscardAll(); }); };
 }
@@ -87,6 +106,7 @@ Status OutboxPart::SaveError(const Status& why) const {
 }
 
 StatusOr<internal::PartChange> OutboxPart::Collect(bool /*clears*/) {
+  if (!ClaimStaged()) return FailedBeforeItsSave(grain_.id());
   if (!mistake_.ok()) return SaveError(mistake_);
   is_in_record_ = true;
   if (staged_.empty()) return internal::PartChange();

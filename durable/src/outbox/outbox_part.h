@@ -4,7 +4,9 @@
 #ifndef QUERN_DURABLE_SRC_OUTBOX_OUTBOX_PART_H_
 #define QUERN_DURABLE_SRC_OUTBOX_OUTBOX_PART_H_
 
+#include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -37,8 +39,12 @@ class OutboxPart final : public internal::RecordPart, public internal::ErasableP
   std::function<void()> Erase() override;
 
  private:
+  enum class Fate : uint8_t { kUnsaved, kSaved, kTakenBack };
+
   // Ends the activation if there are unsaved messages.
   void TakeBack() const;
+  // Keeps a Deferred from taking them back. Returns false if one has done so.
+  bool ClaimStaged();
   void NoteWork(bool has_work);
   Status SaveError(const Status& why) const;
 
@@ -51,6 +57,8 @@ class OutboxPart final : public internal::RecordPart, public internal::ErasableP
   // The messages for the next save, and the first mistake in them.
   std::vector<Outgoing> staged_;
   Status mistake_;
+  // Null unless a handler has added some outside an update. Its Deferred may change this on any thread.
+  std::shared_ptr<std::atomic<Fate>> fate_;
   // Both as they were when the running Update() began.
   std::vector<std::pair<size_t, Status>> before_;
 

@@ -336,7 +336,7 @@ void ReportFailedTell(const Envelope& envelope, const Status& status) {
     return;  // the message was stashed, forwarded or declared unhandled
   turn->NoteFailure(status);
   FailHandlerSpan(*turn, status);
-  if (turn->ending != nullptr) turn->ending->failed = true;
+  turn->failed = true;
   // The handler was cancelled and reports it: that is no failure.
   const bool stops =
       turn->cancelled || turn->cell->StopRequested() || turn->cell->services().stopping();

@@ -4,6 +4,7 @@
 #include "cell/dead_letters.h"
 #include "cell/mailbox_cell.h"
 #include "cell/open_work.h"
+#include "messaging/ask_outcome.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/handler_error.h"
 #include "messaging/held_reply.h"
@@ -66,6 +67,7 @@ void DeferredReply::Finish(bool is_error) {
         (turn == nullptr || turn->envelope != envelope_) &&
         (envelope_->ask_state.load(std::memory_order_relaxed) & Envelope::kEffects) != 0;
     ReviseError(envelope_, passes_on || follows_effects);
+    NoteLateFailure(*envelope_);
   }
   if (Tracer::AnyRuns()) {
     EndDeferredSpan(cell_->services(), *envelope_, StatusInSlot(envelope_->ask().slot));

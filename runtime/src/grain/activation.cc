@@ -120,6 +120,11 @@ void Activation::RequestEnd(Status why, Deactivation::Cause cause) {
   Signal(kEndSignal | (cancels ? kStopSignal : 0) | (fenced ? kFencedSignal : 0));
 }
 
+void Activation::LoseStateSoon(Status why) {
+  deactivation_.Request(std::move(why), Deactivation::Cause::kFailure);
+  Signal(kLostSignal);
+}
+
 void Activation::EndSoon() {
   if (!OnOwnTurn() || state() != ActivationState::kActivating) return RequestEnd(absl::OkStatus());
   deactivation_.AwaitFirstMessage();
@@ -185,6 +190,7 @@ TurnResult Activation::OnSignals(Turn& turn, uint32_t bits) {
     const bool may_wait = (bits & ~(kBeginSignal | kStoreSignal)) == 0;
     if (Activate(turn, may_wait) == TurnResult::kStopped) return TurnResult::kStopped;
   }
+  if ((bits & kLostSignal) != 0) object_.LoseState(deactivation_.why());
   if (IsLocked()) {
     // A lock must not keep an activation that has lost its grain, because its node may serve again later.
     const bool has_lost = (bits & (kStopSignal | kFencedSignal)) != 0 || !MayServe();
@@ -195,7 +201,8 @@ TurnResult Activation::OnSignals(Turn& turn, uint32_t bits) {
     lock_->Defer(bits & (kEndSignal | kMoveSignal));
     bits &= kTimerSignal;
   }
-  if ((bits & kSaveFailedSignal) != 0) return EndAlone(turn, object_.AwaitHeldSaves());
+  if ((bits & (kSaveFailedSignal | kLostSignal)) != 0)
+    return EndAlone(turn, object_.AwaitHeldSaves());
   if ((bits & (kEndSignal | kStopSignal)) != 0) return EndOnRequest(turn);
   if ((bits & kTimerSignal) != 0) {
     if (Status told = FireTimers(turn); !told.ok()) {
@@ -260,6 +267,7 @@ TurnResult Activation::WhileLocked(Turn& turn, Envelope* envelope) {
   }
   turn.output = &object_.output();
   const Failed why = RunCounted(turn, envelope, GrainLock::HandlerOf(*envelope), {}, true);
+  turn.failed = false;
   if (object_.has_maps()) object_.record()->parts().OnHandlerEnd(envelope);
   turn.output = nullptr;
   if (why != nullptr) object_.LoseState(*why);
@@ -296,10 +304,14 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
     why = RunCounted(turn, envelope, thunk, CountedCall(*this, message, *envelope, is_due), false);
   } else {
     why = RunMessage(turn, envelope, thunk, object_.self());
-    EndHandler(turn, why != nullptr);
+    if (why != nullptr) {
+      turn.failed = true;
+      kind_->calls->Fail(message);
+    }
+    EndHandler(turn);
     acceptance_.NoteHandled();
-    if (why != nullptr) kind_->calls->Fail(message);
   }
+  turn.failed = false;
   if (object_.has_maps()) object_.record()->parts().OnHandlerEnd(envelope);
   const OutputGate* const gate = output_gate();
   if (gate != nullptr && gate->held() >= kHeldOutputsMax) (void)object_.AwaitHeldSaves();

@@ -104,6 +104,8 @@ class Activation final : public MailboxCell {
   ActivationEnd Abandon();
   // Ends the activation, because one of its HeldSaves has failed. Thread-safe.
   void NoteSaveFailed() { Signal(kSaveFailedSignal); }
+  // Ends the activation before its next message, without a further save. Thread-safe.
+  void LoseStateSoon(Status why);
   bool abandoned() const { return tenure_.abandoned(); }
 
   const GrainId& grain_id() const { return tenure_.id(); }
@@ -170,9 +172,10 @@ class Activation final : public MailboxCell {
   static constexpr uint32_t kLockSignal = kOwnSignals << 6;
   // The end was requested without a lease. The node may have a new one before the next turn.
   static constexpr uint32_t kFencedSignal = kOwnSignals << 7;
+  static constexpr uint32_t kLostSignal = kOwnSignals << 8;
   // A reentrant grain takes these while handlers are suspended.
   static constexpr uint32_t kSignalsAtOnce =
-      kTimerSignal | kEndSignal | kSaveFailedSignal | kStoreSignal;
+      kTimerSignal | kEndSignal | kSaveFailedSignal | kStoreSignal | kLostSignal;
 
   ~Activation() override;
   void Dispose() noexcept override;

@@ -4,6 +4,7 @@
 #include "grain/activation.h"
 #include "metrics/call_counts.h"
 #include "quern/runtime/context.h"
+#include "scheduler/handler_steps.h"
 
 namespace quern::internal {
 namespace {
@@ -48,9 +49,15 @@ void CountedCall::Run(void* erased, Envelope* envelope, Context& context) {
 CountedCall::Outcome CountedCall::OutcomeOfAsk(Envelope& ask, Context& context) const {
   const uint32_t state = ask.ask_state.load(std::memory_order_relaxed);
   if ((state & Envelope::kDeferred) != 0) [[unlikely]] {
-    WatchLateReply(ask, [call = *this, alive = CellPtr<Cell>::Share(activation_)](bool failed) {
-      call.Record(failed);
-    });
+    Turn& turn = context.turn();
+    turn.failed |= (state & kAskFailed) != 0;
+    WatchLateReply(ask,
+                   [call = *this, alive = CellPtr<Cell>::Share(activation_),
+                    step = turn.ending == nullptr ? nullptr : turn.ending->late_step](bool failed) {
+                     call.Record(failed);
+                     if (Status lost = failed && step ? step() : Status(); !lost.ok())
+                       call.activation_->LoseStateSoon(std::move(lost));
+                   });
     return Outcome::kLater;
   }
   const Disposition disposition = context.turn().disposition;

@@ -19,10 +19,10 @@
 namespace quern::internal {
 
 // Runs the steps of AtHandlerEnd() that no reply has run. Call it after each handler of a grain.
-inline void EndHandler(Turn& turn, bool failed) {
+inline void EndHandler(Turn& turn) {
   if (turn.ending == nullptr) [[likely]]
     return;
-  RunHandlerEnding(turn, {.failed = failed}).IgnoreError();
+  RunHandlerEnding(turn, {}).IgnoreError();
   EndMessage(turn);  // a step that asks leaves a call chain
 }
 
@@ -67,7 +67,8 @@ class HandlerChain {
       is_for_worker ? call_.Wrap(&WorkerAsk::Run, &ask_) : call_.Wrap(ask_.handler, ask_.self);
       why = run(call_);
     }
-    EndHandler(turn, why != nullptr || call_.has_failed());
+    turn.failed |= why != nullptr || call_.has_failed();
+    EndHandler(turn);
     if (!tick && !ask_.counted) activation_.acceptance().NoteHandled();
     call_.End(/*has_thrown=*/why != nullptr);
     return why;

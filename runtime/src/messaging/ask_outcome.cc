@@ -30,7 +30,7 @@ void WatchLateReply(Envelope& ask, LateReplyWatcher watcher) {
   WatcherShard& shard = WatcherShardOf(ask);
   absl::ReleasableMutexLock lock(&shard.mutex);
   uint32_t state = ask.ask_state.load(std::memory_order_relaxed);
-  while ((state & Envelope::kDeferred) != 0) {
+  while ((state & (Envelope::kDeferred | kAskFailed)) == Envelope::kDeferred) {
     if (ask.ask_state.compare_exchange_weak(state, state | kAskWatched,
                                             std::memory_order_relaxed)) {
       shard.watchers[&ask] = std::move(watcher);

@@ -78,13 +78,19 @@ inline uint64_t NetworkNumberOf(const AskBlock& ask) {
 
 using LateReplyWatcher = absl::AnyInvocable<void(bool failed)>;
 
-// Calls `watcher` when a Deferred or a held reply has ended the ask: at once if that is over, and otherwise
+// Calls `watcher` when a Deferred or a held reply has ended the ask: at once if that is over or has failed, and otherwise
 // on the thread that ends it. For the turn of the handler, before it ends the envelope.
 void WatchLateReply(Envelope& ask, LateReplyWatcher watcher);
 
 // Clears kAskWatched and calls the watcher. For the holder of kDeferred, which must not clear that bit while
 // kAskWatched is set.
 void CallLateReplyWatcher(Envelope& ask);
+
+// Reports an error to the watcher before the asker can react to it. For a Deferred that has claimed the reply.
+inline void NoteLateFailure(Envelope& ask) {
+  if ((ask.ask_state.fetch_or(kAskFailed, std::memory_order_relaxed) & kAskWatched) != 0)
+    CallLateReplyWatcher(ask);
+}
 
 }  // namespace quern::internal
 

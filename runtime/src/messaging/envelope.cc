@@ -312,6 +312,7 @@ void DropDeferral(Envelope* envelope, const Cell& handler) {
     if (TryToClearDeferred(envelope, &state, kOfDeferred)) return;
   }
   if (ClaimDeferred(envelope)) {
+    NoteLateFailure(*envelope);
     AnswerError(envelope, absl::AbortedError(absl::StrCat(
                               "the Deferred of ", handler.Path(),
                               " was destroyed without an answer: it was dropped, or its owner has "

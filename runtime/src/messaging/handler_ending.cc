@@ -11,10 +11,9 @@
 namespace quern::internal {
 
 bool AtHandlerEnd(const void* owner, HandlerEndStep step) {
-  ScheduledTurn* const turn = CurrentScheduledTurn();
-  if (turn == nullptr || turn->output == nullptr || turn->envelope == nullptr || turn->in_group) {
-    return false;
-  }
+  if (CurrentScheduledTurn() == nullptr) return false;
+  ScheduledTurn* const turn = CurrentScheduledTurn()->handler;
+  if (turn->output == nullptr || turn->envelope == nullptr) return false;
   const OutputGate* const gate = ClosedGateOf(turn);
   if (gate != nullptr && gate->in_transaction()) return false;
   if (turn->ending == nullptr) turn->ending = new HandlerEnding;
@@ -24,10 +23,14 @@ bool AtHandlerEnd(const void* owner, HandlerEndStep step) {
   return true;
 }
 
+void AtLateFailure(LateFailureStep step) {
+  CurrentScheduledTurn()->handler->ending->late_step = std::move(step);
+}
+
 // The turn has no steps while they run, because one of them may fail the ask.
 Status RunHandlerEnding(ScheduledTurn& turn, HandlerEnd end) {
   std::unique_ptr<HandlerEnding> ending(std::exchange(turn.ending, nullptr));
-  end.failed |= ending->failed;
+  end.failed |= turn.failed;
   Status status;
   for (const auto& [owner, step] : ending->steps) status.Update(step(end));
   if (!end.is_last) turn.ending = ending.release();

@@ -21,7 +21,9 @@ struct SavedReminders {
 };
 
 StatusOr<bool> ReminderPart::Stage(ReminderChange change, ReminderRoute route) {
-  if (!AtHandlerEnd(this, [this](const HandlerEnd& end) { return OnHandlerEnd(end); }))
+  // A change belongs to its turn, and a fiber of a group has no end of its own.
+  if (CurrentTurn() == nullptr || CurrentTurn()->in_group ||
+      !AtHandlerEnd(this, [this](const HandlerEnd& end) { return OnHandlerEnd(end); }))
     return false;
   route_ = std::move(route);
   if (bytes() >= kReminderChangesBytesMax) {

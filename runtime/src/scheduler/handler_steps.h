@@ -12,7 +12,7 @@ namespace quern::internal {
 
 struct HandlerEnding {
   std::vector<std::pair<const void*, HandlerEndStep>> steps;
-  bool failed = false;  // the handler of a tell has returned an error
+  LateFailureStep late_step;
 };
 
 }  // namespace quern::internal

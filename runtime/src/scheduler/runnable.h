@@ -42,13 +42,14 @@ struct ScheduledTurn {
   Runnable* runnable = nullptr;
   uint64_t cell_id = 0;  // a copy: the cell's own memory may be in another core's cache
   Worker* worker = nullptr;
-  Envelope* envelope = nullptr;    // the message being handled; null in OnStart, OnStop and tasks
-  Waiter* parked_on = nullptr;     // the cancellable wait of this turn, if any
-  bool cancellable = true;         // false in OnStop, which may still ask
-  bool cancelled = false;          // the actor was asked to stop while this handler ran
-  bool in_group = false;           // part of another turn's FiberGroup, which cancels it
-  bool over = false;               // the cell may be freed: POSIX signal handlers must not read it
-  uint8_t ignored = 0;             // waits that were refused since it was cancelled (Waiter)
+  Envelope* envelope = nullptr;  // the message being handled; null in OnStart, OnStop and tasks
+  Waiter* parked_on = nullptr;   // the cancellable wait of this turn, if any
+  bool cancellable = true;       // false in OnStop, which may still ask
+  bool cancelled = false;        // the actor was asked to stop while this handler ran
+  bool in_group = false;         // part of another turn's FiberGroup, which cancels it
+  bool over = false;             // the cell may be freed: POSIX signal handlers must not read it
+  bool failed = false;  // its handler has returned an error; only a grain resets and reads it
+  uint8_t ignored = 0;  // waits that were refused since it was cancelled (Waiter)
   mutable HandlerEffects effects;  // during a tell, also of earlier messages of this turn
   Headers headers;                 // of what it sends: those of its message, as it has changed them
   // Where the gate of a grain is once it has one, while a handler runs. Null on other turns.
@@ -59,6 +60,7 @@ struct ScheduledTurn {
   // Set while a handler runs under an idempotency key. Its calls then count as HandlerEffects::asked().
   CallKeys* keys = nullptr;
   HandlerEnding* ending = nullptr;  // owned; null between the handlers
+  ScheduledTurn* handler = this;    // for a fiber of a group, the turn that handles `envelope`
 };
 
 // Returns the running turn, or null on a plain thread and on a worker outside of a turn.

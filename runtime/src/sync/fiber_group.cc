@@ -86,6 +86,7 @@ void FiberGroup::Go(std::function<void()> fn) {
   turn->deadline = owner.deadline;
   turn->cancelled = owner.cancelled;
   turn->in_group = true;
+  turn->handler = owner.handler;
   turn->piped = owner.piped;
   turn->headers = owner.headers;
   turn->output = owner.output;

@@ -37,14 +37,29 @@ struct Cart : Grain<CartApi> {
   State<CartData> data{this};
 };
 
-struct ShopApi : Protocol<void(Act), int64_t(Sell), int64_t(GetCount)> {
+struct ActInFiber {};
+struct ActLater {};
+struct ShopApi
+    : Protocol<void(Act), void(ActInFiber), void(ActLater), int64_t(Sell), int64_t(GetCount)> {
   static constexpr std::string_view kKind = "shop";
 };
 struct Shop : Grain<ShopApi> {
-  explicit Shop(std::function<Status()>* its_end) : end(its_end) {}
+  Shop(std::function<Status()>* its_end, Deferred<void>* its_later)
+      : end(its_end), later(its_later) {}
   Status On(const Act&, Context& context) {
     count.Send(context.Grain<BookApi>("main"), Sold{"t", ++*count});
     return (*end)();
+  }
+  Status On(const ActInFiber&, Context& context) {
+    Status result;
+    FiberGroup group;
+    group.Go([&] { result = On(Act{}, context); });
+    group.Wait().IgnoreError();
+    return result;
+  }
+  void On(const ActLater&, Context& context, Deferred<void> answer) {
+    On(Act{}, context).IgnoreError();
+    *later = std::move(answer);
   }
   StatusOr<int64_t> On(const Sell&, Context& context) {
     count.Send(context.Grain<BookApi>("main"), Sold{"t", ++*count});
@@ -54,6 +69,7 @@ struct Shop : Grain<ShopApi> {
   void OnDeactivate(const Status&) override { count.Save().IgnoreError(); }
 
   std::function<Status()>* end;
+  Deferred<void>* later;
   StateWithOutbox<int64_t, Sold> count{this};
 };
 
@@ -64,7 +80,7 @@ class UnsavedWorkTest : public WithRows {
 
   void Host() override {
     ASSERT_THAT(system_->Host<Cart>({.keep_replies = keep_replies_}, &script_), IsOk());
-    ASSERT_THAT(system_->Host<Shop>({.keep_replies = 1h}, &end_), IsOk());
+    ASSERT_THAT(system_->Host<Shop>({.keep_replies = 1h}, &end_, &later_), IsOk());
     ASSERT_THAT(system_->Host<Book>(), IsOk());
     if (hosts_schedules_) {
       ASSERT_THAT(HostSchedules(*system_), IsOk());
@@ -116,6 +132,7 @@ class UnsavedWorkTest : public WithRows {
   bool hosts_schedules_ = true;
   Duration keep_replies_{};
   CartScript script_;
+  Deferred<void> later_;
   std::function<Status()> end_ = [] { return absl::InvalidArgumentError("no"); };
 };
 
@@ -139,6 +156,34 @@ TEST_F(UnsavedWorkTest, AHandlerThatFailsTakesBackItsMessagesAndItsValue) {
   end_ = [] { return SleepFor(2s).ok() ? absl::AbortedError("late") : Status(); };
   EXPECT_THAT(shop().Ask(Act{}, 1s), StatusIs(Code::kDeadlineExceeded));
   EXPECT_EQ(BookedAfterASale(), UpTo(5));
+}
+
+TEST_F(UnsavedWorkTest, AHandlerThatFailsTakesBackTheMessagesOfItsFibers) {
+  EXPECT_THAT(shop().Ask(ActInFiber{}), StatusIs(Code::kInvalidArgument, "no"));
+
+  EXPECT_EQ(BookedAfterASale(), UpTo(1));
+}
+
+TEST_F(UnsavedWorkTest, ADeferredThatFailsLaterTakesBackOnlyUnsavedMessages) {
+  const auto act = [&](const std::function<void()>& end) {
+    auto reply = shop().AskAsync(ActLater{});
+    system_->RunFor(1s);
+    end();
+    return std::move(reply).Await();
+  };
+  const auto refuse = [&] { later_.Answer(absl::InvalidArgumentError("no")); };
+
+  EXPECT_THAT(act(refuse), StatusIs(Code::kInvalidArgument, "no"));
+  EXPECT_EQ(BookedAfterASale(), UpTo(1));
+
+  EXPECT_THAT(act([&] { later_ = {}; }), StatusIs(Code::kAborted));
+  EXPECT_EQ(BookedAfterASale(), UpTo(2));
+
+  EXPECT_THAT(act([&] { later_.Answer(absl::OkStatus()); }), IsOk());
+  EXPECT_EQ(BookedAfterASale(), UpTo(4));
+
+  EXPECT_FALSE(act([&] { BookedAfterASale(), refuse(); }).ok());
+  EXPECT_EQ(BookedAfterASale(), UpTo(7));
 }
 
 TEST_F(UnsavedWorkTest, TheMessagesOfAHandlerThatSucceedsWaitForALaterSave) {

@@ -20,9 +20,17 @@ struct HandlerEnd {
 using HandlerEndStep = std::function<Status(const HandlerEnd&)>;
 
 // Has `step` run at the end of the calling handler, unless `owner` has already added one. A Deferred that
-// answers within the handler counts as its end. Returns false if the caller is no handler of a grain, or is a
+// answers within the handler counts as its end. Returns false if the caller is neither a handler of a grain nor a
 // fiber of one, or is within a transaction.
 bool AtHandlerEnd(const void* owner, HandlerEndStep step);
+
+// It runs on any thread, and may outlive the grain. If it returns an error, the activation loses its state before
+// its next message.
+using LateFailureStep = std::function<Status()>;
+
+// Has `step` run if the calling handler leaves its ask to a Deferred, which then fails. It replaces an earlier one
+// of that handler. Call it only after AtHandlerEnd() has returned true.
+void AtLateFailure(LateFailureStep step);
 
 }  // namespace quern::internal
 

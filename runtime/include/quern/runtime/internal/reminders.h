@@ -52,7 +52,7 @@ bool HasOwnRecord(const GrainId& grain);
 // These two need such a caller.
 //
 // Adds a change to the next save of the calling handler, or sends it at that handler's end. Returns false if the
-// caller is one that AtHandlerEnd() refuses. May suspend.
+// caller is a fiber of a group, or one that AtHandlerEnd() refuses. May suspend.
 //   RESOURCE_EXHAUSTED  kReminderChangesBytesMax is reached.
 StatusOr<bool> StageReminder(ReminderChange change, ReminderRoute route);
 // Sends the saved changes and those of the calling handler now. Fails as the route does. Suspends.
