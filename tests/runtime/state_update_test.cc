@@ -1,6 +1,7 @@
 // State::Update(), and the State of a grain whose struct changes between two programs.
 
 #include <chrono>
+#include <deque>
 #include <functional>
 #include <stdexcept>
 #include <string>
@@ -8,9 +9,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "manual_store.h"
 #include "quern/quern.h"
+#include "quern/runtime/fiber_group.h"
 #include "quern/runtime/memory_state_catalog.h"
 #include "quern/runtime/state_transfer.h"
+#include "quern/runtime/stored_map.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/step_system.h"
 
@@ -83,6 +87,113 @@ TEST(StateUpdateTest, UpdatesOfAReentrantGrainRunOneAfterAnother) {
   EXPECT_THAT(paid.Await(), IsOkAndHolds(1));
   EXPECT_THAT(refused.Await(), StatusIs(Code::kFailedPrecondition));
   EXPECT_THAT(purse.Ask(Show{}), IsOkAndHolds("1 payments=1"));
+}
+
+struct Play {
+  uint32_t script = 0;
+};
+struct TallyApi : Protocol<void(Play)> {
+  static constexpr std::string_view kKind = "tally";
+};
+struct Tally;
+using Script = std::function<Status(Tally&)>;
+
+struct Tally : Grain<TallyApi> {
+  explicit Tally(const std::deque<Script>* its_scripts) : scripts(its_scripts) {}
+  Status OnActivate() override {
+    if (!count.exists()) *count = 100;
+    return absl::OkStatus();
+  }
+  Status On(const Play& play) { return scripts->at(play.script)(*this); }
+  using GrainBase::DeactivateSoon;
+
+  const std::deque<Script>* const scripts;
+  State<int64_t> count{this};
+  StoredMap<int, int64_t> map{this, "map"};
+};
+
+class UnsavedStateTest : public ::testing::Test {
+ protected:
+  explicit UnsavedStateTest(Reentrancy mode = Reentrancy::kOff) {
+    EXPECT_THAT(system_.Host<Tally>({.idle_timeout = 10min, .reentrancy = mode}, &scripts_),
+                IsOk());
+  }
+
+  static Status No() { return absl::OutOfRangeError("no"); }
+  Play Add(Script script) {
+    scripts_.push_back(std::move(script));
+    return {static_cast<uint32_t>(scripts_.size() - 1)};
+  }
+  void In(Script script) { tally_.Ask(Add(std::move(script))).IgnoreError(); }
+
+  // Returns what the next activation finds.
+  std::string AfterIdleness() {
+    system_.RunFor(20min);
+    EXPECT_EQ(system_.CountGrains(), 0U);
+    std::string text;
+    In([&](Tally& m) {
+      text = m.count.exists() ? std::to_string(*m.count) : "none";
+      if (m.count.mark("a") != 0) text += " mark";
+      if (!m.map.empty()) text += " entry";
+      return Status();
+    });
+    return text;
+  }
+
+  std::deque<Script> scripts_;
+  ManualStore store_;
+  StepSystem system_{{.system = {.state_store = &store_}}};
+  const Ref<TallyApi> tally_ = system_.Grain<TallyApi>("a");
+};
+
+TEST_F(UnsavedStateTest, AnEndInOrderSavesTheValueAndTheParts) {
+  In([](Tally& m) { return ++*m.count, Status(); });
+  EXPECT_EQ(AfterIdleness(), "101");
+
+  In([](Tally& m) { return m.count.set_mark("a", 1), Status(); });
+  EXPECT_EQ(AfterIdleness(), "101 mark");
+
+  In([](Tally& m) { return m.map.Set(1, 1), m.DeactivateSoon(), Status(); });
+  EXPECT_EQ(AfterIdleness(), "101 mark entry");
+}
+
+TEST_F(UnsavedStateTest, AnEndWithoutAChangeWritesNothing) {
+  store_.held_kind = "tally";
+  In([](Tally& m) { return m.count.Update([&](int64_t& n) { return m.map.Set(1, ++n), No(); }); });
+  In([](Tally&) { return Status(); });
+  EXPECT_EQ(AfterIdleness(), "none");
+  store_.held_kind.clear();
+
+  In([](Tally& m) { return ++*m.count, m.count.Save(); });
+  store_.held_kind = "tally";
+  EXPECT_EQ(AfterIdleness(), "101");
+  store_.held_kind.clear();
+
+  In([](Tally& m) { return m.count.Clear(); });
+  store_.held_kind = "tally";
+  EXPECT_EQ(AfterIdleness(), "none");
+  EXPECT_EQ(store_.writes, 0);
+}
+
+TEST_F(UnsavedStateTest, ARefusalDoesNotTakeTheChangeOfAnotherHandler) {
+  In([](Tally& m) { return m.count.Save().IgnoreError(), ++*m.count, Status(); });
+  In([](Tally&) { return No(); });
+
+  EXPECT_EQ(AfterIdleness(), "101");
+}
+
+TEST_F(UnsavedStateTest, AnEndDoesNotSaveForAFailedHandler) {
+  const Script fails = [](Tally& m) { return *m.count = -1, No(); };
+  In([](Tally& m) { return ++*m.count, m.count.Save(); });
+  In(fails);
+  tally_.Tell(Add(fails));
+  EXPECT_EQ(AfterIdleness(), "101");
+
+  In([&](Tally& m) { return m.DeactivateSoon(), fails(m); });
+  EXPECT_EQ(AfterIdleness(), "101");
+
+  In([&](Tally& m) -> Status { throw std::runtime_error(fails(m).ToString()); });
+  EXPECT_EQ(AfterIdleness(), "101");
 }
 
 struct Deposit {

@@ -26,6 +26,7 @@ OutboxPart::OutboxPart(GrainBase* grain, internal::OwnActivation own,
       relay_(own.system(), own.id(), own.epoch(), std::move(types)) {}
 
 void OutboxPart::Stage(StatusOr<Outgoing> message) {
+  NoteUnsaved();
   mistake_.Update(message.status());
   if (message.ok()) staged_.push_back(*std::move(message));
   if (!before_.empty()) return;  // an update or a transaction saves it or takes it back

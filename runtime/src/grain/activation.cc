@@ -126,6 +126,12 @@ void Activation::LoseStateSoon(Status why) {
 }
 
 void Activation::EndSoon() {
+  // With this call, a handler that fails returns to the stored state.
+  const auto drop_changes = [this](const HandlerEnd& end) {
+    if (end.failed && object_.record() != nullptr) object_.record()->unsaved().Spoil();
+    return absl::OkStatus();
+  };
+  if (OnOwnTurn()) AtHandlerEnd(this, drop_changes);
   if (!OnOwnTurn() || state() != ActivationState::kActivating) return RequestEnd(absl::OkStatus());
   deactivation_.AwaitFirstMessage();
   idleness_.SetTimeout(kFirstMessageWait);
@@ -259,6 +265,16 @@ QUERN_ALWAYS_INLINE bool Activation::Accepting() const {
 
 inline bool Activation::IsLocked() const { return lock_ != nullptr && lock_->is_held(); }
 
+QUERN_ALWAYS_INLINE void Activation::NoteHandlerEnd(Turn& turn, const Envelope* envelope,
+                                                    bool is_programs, bool has_thrown) {
+  const bool failed = std::exchange(turn.failed, false);
+  Record* const record = object_.record();
+  if (record == nullptr || record->host() == nullptr) return;
+  if (is_programs) record->NoteHandlerEnd(failed);
+  if (has_thrown) record->unsaved().Spoil();
+  if (object_.has_maps()) record->parts().OnHandlerEnd(envelope);
+}
+
 TurnResult Activation::WhileLocked(Turn& turn, Envelope* envelope) {
   if (lock_->SetsAside(turn, envelope)) return TurnResult::kContinue;
   if (envelope->is_ask() && !MayServe()) {
@@ -267,8 +283,7 @@ TurnResult Activation::WhileLocked(Turn& turn, Envelope* envelope) {
   }
   turn.output = &object_.output();
   const Failed why = RunCounted(turn, envelope, GrainLock::HandlerOf(*envelope), {}, true);
-  turn.failed = false;
-  if (object_.has_maps()) object_.record()->parts().OnHandlerEnd(envelope);
+  NoteHandlerEnd(turn, envelope, /*is_programs=*/true, /*has_thrown=*/why != nullptr);
   turn.output = nullptr;
   if (why != nullptr) object_.LoseState(*why);
   return object_.state_lost().ok() ? TurnResult::kContinue : EndAlone(turn, object_.state_lost());
@@ -311,8 +326,7 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
     EndHandler(turn);
     acceptance_.NoteHandled();
   }
-  turn.failed = false;
-  if (object_.has_maps()) object_.record()->parts().OnHandlerEnd(envelope);
+  NoteHandlerEnd(turn, envelope, /*is_programs=*/!for_state, /*has_thrown=*/why != nullptr);
   const OutputGate* const gate = output_gate();
   if (gate != nullptr && gate->held() >= kHeldOutputsMax) (void)object_.AwaitHeldSaves();
   turn.output = nullptr;

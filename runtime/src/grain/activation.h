@@ -190,6 +190,8 @@ class Activation final : public MailboxCell {
   // Runs any message but a tell that is neither timed nor filtered.
   Failed RunCounted(Turn& turn, Envelope* envelope, Thunk thunk, CountedCall call, bool for_state);
   Failed RunWrapped(Turn& turn, Envelope* envelope, CountedCall& call);
+  // `envelope` may have been freed.
+  void NoteHandlerEnd(Turn& turn, const Envelope* envelope, bool is_programs, bool has_thrown);
   // Counts a call that fails before it has begun.
   void CountRefused(const Envelope& envelope) const;
 

@@ -8,6 +8,7 @@
 
 #include "grain/activation.h"
 #include "grain/eager_note.h"
+#include "grain/failure_text.h"
 #include "grain/grain_host.h"
 #include "grain/kind_registration.h"
 #include "grain/leaving_waits.h"
@@ -117,6 +118,7 @@ Status GrainObject::Activate(Turn& turn) {
     if (last) return activated;
   }
   turn.cancelled = activation_.StopRequested();  // a cancellation by the limit came too late
+  if (record() != nullptr) record()->WatchChanges();
   if (options.placement.relocation != Relocation::kEager) return absl::OkStatus();
   Status kept = activation_.RunGuarded(turn, "its listing", [&](Context&) { return KeepEager(); });
   if (!kept.ok()) RunOnDeactivate(turn, kept).IgnoreError();
@@ -220,10 +222,18 @@ void GrainObject::Deactivate(Turn& turn, Status* why) {
 
 Status GrainObject::RunOnDeactivate(Turn& turn, const Status& why) {
   return activation_.RunGuarded(turn, "OnDeactivate", [&](Context&) {
+    const auto may_write = [&] {
+      return record() != nullptr && state_lost_.ok() && activation_.MayServe();
+    };
+    // A hook that only takes a saved value apart must not cause a save.
+    const bool has_unsaved = may_write() && record()->NeedsLastSave();
     instance_.grain->OnDeactivate(why);
+    if (has_unsaved && may_write() && record()->NeedsLastSave()) {
+      const Status saved = record()->Save(/*clears=*/false, WriteMode::kWait);
+      if (!saved.ok()) return Tried("save what its handlers had left unsaved", saved);
+    }
     if (has_eager_note_ && why.ok()) DeleteEagerNote(activation_);
-    const bool may_write = record() != nullptr && state_lost_.ok() && activation_.MayServe();
-    return may_write ? record()->FinishClear() : absl::OkStatus();
+    return may_write() ? record()->FinishClear() : absl::OkStatus();
   });
 }
 

@@ -30,11 +30,16 @@ class NewEvents final : public RecordPart {
   uint64_t deleted() const { return saved_.deleted; }
 
   void Add(StoredEvent event) {
+    NoteUnsaved();
     event.number = last() + 1;
     events_.push_back(std::move(event));
   }
-  void Fail(const Status& why) { next_.mistake.Update(why); }
+  void Fail(const Status& why) {
+    NoteUnsaved();
+    next_.mistake.Update(why);
+  }
   void DeleteUpTo(uint64_t number) {
+    if (std::min(number, last()) > deleted()) NoteUnsaved();
     next_.delete_to = std::max(next_.delete_to, std::min(number, last()));
   }
   // Drops the new events, and makes the next save delete all that the store has, even any above saved().

@@ -91,6 +91,15 @@ void PartSet::OnHandlerEnd(const Envelope* message) {
   }
 }
 
+bool PartSet::FindChangedLoans() {
+  bool has_any = false;
+  for (RecordPart* part : all_) {
+    if (part->name().starts_with(kMapPartPrefix))
+      has_any |= static_cast<MapPart*>(part)->FindChangedLoans();
+  }
+  return has_any;
+}
+
 Status PartSet::BeginUpdate() ABSL_NO_THREAD_SAFETY_ANALYSIS {
   const Turn* const turn = CurrentTurn();
   // A fiber of a group may belong to the running update, which would wait for it.
@@ -101,6 +110,7 @@ Status PartSet::BeginUpdate() ABSL_NO_THREAD_SAFETY_ANALYSIS {
   one_update_.Lock();
   updates_ = true;
   update_turn_ = turn;
+  changed_before_update_ = record_.unsaved().has_changed_part();
   for (RecordPart* part : all_) part->BeginUpdate();
   return absl::OkStatus();
 }
@@ -108,17 +118,20 @@ Status PartSet::BeginUpdate() ABSL_NO_THREAD_SAFETY_ANALYSIS {
 void PartSet::EndUpdate(bool undo) ABSL_NO_THREAD_SAFETY_ANALYSIS {
   updates_ = false;
   for (RecordPart* part : all_) part->EndUpdate(undo);
+  if (undo) record_.unsaved().set_has_changed_part(changed_before_update_);
   one_update_.Unlock();
 }
 
 void PartSet::BeginTransaction() {
   transacts_ = true;
+  changed_before_transaction_ = record_.unsaved().has_changed_part();
   for (RecordPart* part : all_) part->BeginUpdate();
 }
 
 void PartSet::EndTransaction(bool undo) {
   transacts_ = false;
   for (RecordPart* part : all_) part->EndUpdate(undo);
+  if (undo) record_.unsaved().set_has_changed_part(changed_before_transaction_);
 }
 
 Status PartSet::CheckNoUpdate() const {

@@ -55,6 +55,9 @@ class PartSet {
 
   // Notes that the handler of this message has returned. The message may have been freed.
   void OnHandlerEnd(const Envelope* message);
+  // As that of MapPart, for all maps.
+  bool FindChangedLoans();
+  bool Has(std::string_view name) const;
 
   // As those of StateBase.
   Status BeginUpdate();
@@ -77,8 +80,6 @@ class PartSet {
     return *part;
   }
 
-  bool Has(std::string_view name) const;
-
   Record& record_;
   std::vector<RecordPart*> all_;
   std::unique_ptr<SourceMarks> marks_;
@@ -90,6 +91,9 @@ class PartSet {
   bool has_members_ = false;
   bool updates_ = false;
   bool transacts_ = false;
+  // UnsavedChanges::has_changed_part() when each of the two began.
+  bool changed_before_update_ = false;
+  bool changed_before_transaction_ = false;
   const Turn* update_turn_ = nullptr;
   FiberMutex one_update_;
 };

@@ -6,9 +6,11 @@
 
 #include <absl/cleanup/cleanup.h>
 
+#include "base/describe_exception.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/erasure.h"
 #include "quern/runtime/internal/handler_access.h"
+#include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/reply_expiry.h"
 #include "quern/runtime/internal/scrub.h"
 #include "quern/runtime/internal/system_access.h"
@@ -74,6 +76,22 @@ Status Record::Load(RecordHost& host, ClaimedState claimed) {
   return loaded;
 }
 
+// Quern's own grains and workflows choose the moments of their saves.
+void Record::WatchChanges() {
+  if (!IsProgramKind(queue_.id().kind) || parts_.Has(kWorkflowPart)) return;
+  value_->Watch();
+  (void)Caught([&] { parts_.FindChangedLoans(); });  // the next save reports a Codec that throws
+  unsaved_.Watch();
+}
+
+bool Record::NeedsLastSave() {
+  if (eraser_ != nullptr || !unsaved_.MayBeKept()) return false;
+  bool has_changed_loan = true;
+  (void)Caught([&] { has_changed_loan = parts_.FindChangedLoans(); });
+  if (has_changed_loan) unsaved_.NotePartChange();
+  return unsaved_.has_changed_part() || value_->Differs();
+}
+
 std::optional<WallTime> Record::ExpiryDue() const {
   const std::optional<WallTime> due = parts_.replies_due();
   return due.has_value() || !parts_.has_members() ? due : image_.part(kWorkflowPart).last_due;
@@ -113,6 +131,7 @@ Status Record::Save(bool clears, WriteMode mode) {
   // wait belong to their own saves, which follow in the order of their calls.
   RecordValue::Encoded value;
   std::vector<Collected> changes;
+  unsaved_.NoteSave();
   Status saved = value_->Collect(clears, value);
   if (!parts_.all().empty()) saved.Update(CollectParts(clears, changes));
   if (has_second_value_ || !parts_.mistake().ok()) saved.Update(CheckMembers());
@@ -262,6 +281,7 @@ Status Record::Erase(const Envelope* eraser) {
   };
   changes.push_back({&replies, {std::cref(erase_replies)}});
   RecordValue::Encoded value;
+  unsaved_.NoteSave();
   Status erased = value_->Collect(/*clears=*/true, value);
   erased.Update(CollectParts(/*clears=*/true, changes));
   erased = Apply(&value, changes, erased, WriteMode::kWait);

@@ -17,6 +17,7 @@
 #include "record/part_set.h"
 #include "record/record_image.h"
 #include "record/record_value.h"
+#include "record/unsaved_changes.h"
 #include "record/write_queue.h"
 
 namespace quern::internal {
@@ -51,6 +52,12 @@ class Record {
   PartSet& parts() { return parts_; }
   RecordImage& image() { return image_; }
   WriteQueue& queue() { return queue_; }
+  UnsavedChanges& unsaved() { return unsaved_; }
+
+  // Call these after OnActivate, after each handler of the program, and at the end of the activation.
+  void WatchChanges();
+  void NoteHandlerEnd(bool failed) { unsaved_.NoteHandlerEnd(failed, value_->is_used()); }
+  bool NeedsLastSave();
 
   // While it is not null, it takes the saves and the writes.
   RecordTransaction* transaction() const { return transaction_; }
@@ -105,6 +112,7 @@ class Record {
   bool has_new_work_ = false;  // since the last wake-up
   // The record of a global grain may come from a store with rows, whose wake-up ends with the next write.
   bool may_lack_wake_up_ = false;
+  UnsavedChanges unsaved_;
   const Envelope* eraser_ = nullptr;
   RecordTransaction* transaction_ = nullptr;
   std::optional<WallTime> noted_replies_due_;

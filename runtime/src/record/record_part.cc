@@ -38,6 +38,8 @@ StatusOr<bool> RecordPart::ArrangeWakeUp(bool /*in_commit*/) {
   return absl::InternalError("the part " + name_ + " has work, and arranges no wake-up");
 }
 
+void RecordPart::NoteUnsaved() { record_.unsaved().NotePartChange(); }
+
 bool RecordPart::keeps_rows() const { return record_.image().keeps_rows(); }
 std::string_view RecordPart::head() const { return record_.image().part(name_).head; }
 uint64_t RecordPart::row_count() const { return record_.image().part(name_).count; }

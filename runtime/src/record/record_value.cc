@@ -2,16 +2,32 @@
 
 #include <utility>
 
+#include <absl/hash/hash.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_split.h>
 
+#include "base/describe_exception.h"
 #include "codec/own_layout.h"
+#include "codec/value_digest.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/json_field.h"
 #include "quern/runtime/internal/json_writer.h"
 #include "record/record.h"
 
 namespace quern::internal {
+namespace {
+
+// Returns a digest of the entries that the encoded value lacks.
+uint64_t DigestOfMarkRows(const std::vector<MarkField>& fields) {
+  uint64_t digest = 0;
+  for (const MarkField& field : fields) {
+    for (const MarkEntry& entry : field.table->entries)
+      digest = absl::HashOf(digest, entry.stream, entry.mark, entry.ticket, entry.life);
+  }
+  return digest;
+}
+
+}  // namespace
 
 KindRelease RecordValue::Describe(const GrainOptions& options) const {
   const ValueType own = type();
@@ -157,13 +173,19 @@ TypedValue::ValueView RecordValue::View() const {
 Status RecordValue::Collect(bool clears, Encoded& encoded) {
   lacks_snapshot_ = false;
   if (clears) unique_values_.clear();
-  if ((clears && !typed_.ResetValue()) || record_.host() == nullptr) return absl::OkStatus();
+  typed_.set_used(false);
+  if ((clears && !typed_.ResetValue()) || record_.host() == nullptr) {
+    if (is_watched_) digest_ = Digest();
+    return absl::OkStatus();
+  }
   encoded.stored.exists = !clears;
   encoded.stored.version = version_;
   const TypedValue::ValueView view = View();
+  const uint64_t of_rows = DigestOfMarkRows(view.marks);
   const SenderRows::Hidden hidden(view.marks);
   const Status written = typed_.EncodeValue(&encoded.stored.bytes);
   if (!written.ok()) return CannotStore("its state", written);
+  if (is_watched_) digest_ = DigestOfBytes(encoded.stored.bytes) ^ of_rows;
   if (keeps_json_ && !clears) {
     if (Status json = WriteJson(view, encoded.json); !json.ok()) return json;
     const std::vector<std::string>& unique = record_.host()->options().unique;
@@ -177,6 +199,25 @@ Status RecordValue::Collect(bool clears, Encoded& encoded) {
   }
   if (!view.marks.empty()) record_.parts().senders().SetFields(view.marks);
   return absl::OkStatus();
+}
+
+// The stored bytes may be those of another program, so they cannot serve as the first digest. A Journal
+// changes only by events.
+void RecordValue::Watch() {
+  typed_.set_used(false);
+  is_watched_ = !record_.host()->release().is_journal;
+  if (is_watched_) digest_ = Digest();
+}
+
+uint64_t RecordValue::Digest() const {
+  const TypedValue::ValueView view = View();
+  const uint64_t of_rows = DigestOfMarkRows(view.marks);
+  const SenderRows::Hidden hidden(view.marks);
+  uint64_t digest = 0;
+  (void)Caught([&] {
+    if (std::string bytes; typed_.EncodeValue(&bytes).ok()) digest = DigestOfBytes(bytes) ^ of_rows;
+  });
+  return digest;
 }
 
 void RecordValue::OnSaved(bool clears) {

@@ -50,6 +50,12 @@ class RecordValue {
   Status Collect(bool clears, Encoded& encoded);
   void OnSaved(bool clears);
 
+  // Returns true if the program has got the value for writing since the last Collect() or Watch().
+  bool is_used() const { return typed_.is_used(); }
+  // From now on, Differs() compares the value with the present one, or with that of a later Collect().
+  void Watch();
+  bool Differs() const { return is_watched_ && Digest() != digest_; }
+
   // The value in memory at one moment.
   struct Checkpoint {
     std::string bytes;
@@ -72,6 +78,8 @@ class RecordValue {
  private:
   // Returns the view with only those marks that are stored as rows.
   TypedValue::ValueView View() const;
+  // Returns 0 if the value cannot be encoded.
+  uint64_t Digest() const;
   Status WriteJson(const TypedValue::ValueView& view, std::string& json) const;
   Status Decode(const StoredValue& stored);
   // Decodes the value and applies the events after it. Returns true if there were any.
@@ -88,7 +96,9 @@ class RecordValue {
   uint32_t stored_version_ = 0;
   bool exists_ = false;
   bool keeps_json_ = false;
+  bool is_watched_ = false;
   bool lacks_snapshot_ = false;  // the image has one that the store has not got yet
+  uint64_t digest_ = 0;
   std::vector<JsonValue> unique_values_;
 };
 

@@ -17,6 +17,7 @@ void SourceMarks::Set(std::string_view source, uint64_t sequence) {
   const auto found = marks_.find(source);
   const uint64_t former = found == marks_.end() ? 0 : found->second;
   if (former == sequence) return;
+  NoteUnsaved();
   if (!undo_from_.empty()) undo_.emplace_back(source, former);
   changes_.try_emplace(std::string(source), Change{former != 0}).first->second.sequence = sequence;
   if (former == 0) {

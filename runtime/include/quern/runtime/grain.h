@@ -156,7 +156,7 @@ class GrainBase {
 
   // Runs once, after the last message; not if OnActivate failed. `why` is OK for idleness and
   // DeactivateSoon(), else the reason: a move, a stop, a failed save, a handler that threw. May
-  // suspend and, unless the state was lost, save.
+  // suspend and, unless the state was lost, save. The save of unsaved changes (state.h) follows it.
   virtual void OnDeactivate(const Status& why);
 
  protected:

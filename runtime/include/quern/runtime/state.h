@@ -62,6 +62,10 @@
 // While a handler runs for a call with an idempotency key (call_headers.h), each Save() and Clear() is a
 // SaveSoon(), so that the reply is stored in the same write. That does not apply to the grains that it calls.
 //
+// An activation that ends for idleness, a move or a stop saves what its handlers have changed and not saved.
+// It does not if a handler has thrown, or has failed after DeactivateSoon(), or if all handlers since the last
+// save have failed. Changes of the constructor and OnActivate alone cause no such save.
+//
 // A grain has one State. Its saves and updates also cover the members beside it: a History, an Outbox
 // and each StoredMap, which Clear() empties.
 //
@@ -71,6 +75,7 @@
 #ifndef QUERN_RUNTIME_STATE_H_
 #define QUERN_RUNTIME_STATE_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -159,8 +164,16 @@ class TypedValue {
   virtual Status Remember(std::string* out) const { return EncodeValue(out); }
   virtual Status Restore(std::string_view /*remembered*/) { return absl::UnimplementedError(""); }
 
+  // Says whether the program has got the value for writing. Relaxed, because the flag orders nothing: it is
+  // atomic only for offloaded functions that read the value at the same time.
+  bool is_used() const { return is_used_.load(std::memory_order_relaxed); }
+  void set_used(bool used) { is_used_.store(used, std::memory_order_relaxed); }
+
  protected:
   virtual ~TypedValue() = default;
+
+ private:
+  std::atomic<bool> is_used_ = false;
 };
 
 // The part of State<T> that does not depend on T.
@@ -291,9 +304,15 @@ class State : public internal::StateBase {
     internal::CheckStateType<T>();
   }
 
-  T& operator*() { return value_; }
+  T& operator*() {
+    set_used(true);
+    return value_;
+  }
   const T& operator*() const { return value_; }
-  T* operator->() { return &value_; }
+  T* operator->() {
+    set_used(true);
+    return &value_;
+  }
   const T* operator->() const { return &value_; }
 
   // Calls `change(T&)` and saves the result. If `change` returns an error or throws, the value and the

@@ -123,6 +123,7 @@ class StoredMap final : private internal::MapPart {
 
   // Returns a copy of the key that lasts until the next save.
   const K& NoteChange(KeyView key) {
+    NoteUnsaved();
     const V* const value = Find(key);
     const K& noted = changed_.try_emplace(K(key), value != nullptr).first->first;
     if (!undo_.empty()) {
@@ -185,6 +186,19 @@ class StoredMap final : private internal::MapPart {
       bytes.clear();
       if (!Encode(entry, &bytes).ok() || bytes != loan.saved) changed_.emplace(entry.first, true);
     }
+  }
+
+  bool FindChangedLoans() override {
+    bool has_any = false;
+    for (auto& [address, loan] : loans()) {
+      const Entry& entry = *static_cast<Entry*>(address);
+      std::string bytes;
+      if (Encode(entry, &bytes).ok() && bytes == loan.saved) continue;
+      has_any = true;
+      changed_.emplace(entry.first, true);
+      loan.saved = std::move(bytes);
+    }
+    return has_any;
   }
 
   static std::string TextOf(const K& key) {

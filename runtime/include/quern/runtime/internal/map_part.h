@@ -20,6 +20,8 @@ class MapPart : public RecordPart {
  public:
   // Notes that the handler of this message has returned.
   void OnHandlerEnd(const void* message);
+  // Returns true if a lent entry has changed since the last save or call, and adds it to the next save.
+  virtual bool FindChangedLoans() = 0;
 
  protected:
   struct ChangedEntry {

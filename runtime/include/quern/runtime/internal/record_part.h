@@ -74,6 +74,9 @@ class RecordPart {
   // For the parts that the record itself owns.
   RecordPart(Record& record, std::string_view name) : record_(record), name_(name) {}
 
+  // Notes a change that waits for the next save, so that the end of the activation saves it.
+  void NoteUnsaved();
+
   // Returns true if the store keeps rows. Otherwise they lie in the record, and each write repeats them.
   bool keeps_rows() const;
 
