@@ -280,6 +280,7 @@ quern_cc_library(
     src/cell/mailbox_cell.cc
     src/cell/mailbox_census.cc
     src/cell/message_receiver.cc
+    src/cell/exclusive_section.cc
     src/cell/reentrancy.cc
     src/cell/refusals.cc
     src/cell/services.cc

@@ -11,7 +11,6 @@
 
 #include "manual_store.h"
 #include "quern/quern.h"
-#include "quern/runtime/fiber_group.h"
 #include "quern/runtime/memory_state_catalog.h"
 #include "quern/runtime/state_transfer.h"
 #include "quern/runtime/stored_map.h"
@@ -194,6 +193,75 @@ TEST_F(UnsavedStateTest, AnEndDoesNotSaveForAFailedHandler) {
 
   In([&](Tally& m) -> Status { throw std::runtime_error(fails(m).ToString()); });
   EXPECT_EQ(AfterIdleness(), "101");
+}
+
+class OverlappingUpdateTest : public UnsavedStateTest {
+ protected:
+  OverlappingUpdateTest() : UnsavedStateTest(Reentrancy::kAllowAll) {}
+
+  // Lets other handlers of the calling grain run.
+  Status Wait(int64_t ms) { return system_.SpawnUnnamed<Nap>().value().Ask(ms, 1h); }
+  Play FailingUpdate(std::function<void()> wait) {
+    return Add([wait = std::move(wait)](Tally& m) {
+      return m.count.Update([&](int64_t& count) { return count = -1, wait(), No(); });
+    });
+  }
+};
+
+TEST_F(OverlappingUpdateTest, AFailedUpdateUndoesNoChangeOfAnotherHandler) {
+  auto earlier = tally_.AskAsync(Add([&](Tally& m) {
+    int64_t& count = *m.count;
+    Wait(10).IgnoreError();
+    count += 1;
+    return m.count.Save();
+  }));
+  auto update = tally_.AskAsync(FailingUpdate([&] { Wait(100).IgnoreError(); }));
+  auto later =
+      tally_.AskAsync(Add([](Tally& m) { return m.map.Set(1, *m.count += 10), Status(); }));
+
+  EXPECT_THAT(earlier.Await(), IsOk());
+  EXPECT_THAT(update.Await(), StatusIs(Code::kOutOfRange));
+  EXPECT_THAT(later.Await(), IsOk());
+  EXPECT_EQ(AfterIdleness(), "111 entry");
+}
+
+TEST_F(OverlappingUpdateTest, AHandlerThatHasWaitedForItsSaveAlsoWaitsForTheUpdate) {
+  const Play fails = FailingUpdate([&] { Wait(2000).IgnoreError(); });
+  auto update = tally_.AskAsync(Add([&](Tally& m) { return Wait(10).IgnoreError(), m.On(fails); }));
+  auto saves = tally_.AskAsync(
+      Add([](Tally& m) { return m.count.Save().IgnoreError(), ++*m.count, Status(); }));
+  store_.held_kind = "tally";
+  system_.RunFor(1s);
+  store_.held_kind.clear();
+  store_.Land();
+
+  EXPECT_THAT(saves.Await(), IsOk());
+  EXPECT_THAT(update.Await(), StatusIs(Code::kOutOfRange));
+  EXPECT_EQ(AfterIdleness(), "101");
+}
+
+TEST_F(OverlappingUpdateTest, AnAskThatComesBackToAnUpdateNamesTheWayOut) {
+  const Play nothing = Add([](Tally&) { return Status(); });
+  const Play asks_back = Add([&](Tally&) { return tally_.Ask(nothing); });
+
+  const Status asked = tally_.Ask(Add([&](Tally& m) {
+    return m.count.Update([&](int64_t&) { return system_.Grain<TallyApi>("b").Ask(asks_back); });
+  }));
+
+  EXPECT_THAT(asked, StatusIs(Code::kFailedPrecondition, ::testing::HasSubstr("outside Update()")));
+}
+
+TEST_F(OverlappingUpdateTest, AnUpdateThatNeedsTheLockOfAnotherHandlerDoesNotHang) {
+  FiberMutex mutex;
+  auto holder = tally_.AskAsync(Add([&](Tally&) {
+                                  const FiberMutexLock lock(mutex);
+                                  return Wait(10);
+                                }),
+                                1h);
+  auto update = tally_.AskAsync(FailingUpdate([&] { const FiberMutexLock lock(mutex); }), 1h);
+
+  EXPECT_THAT(update.Await(), StatusIs(Code::kAborted));
+  holder.Await().IgnoreError();
 }
 
 struct Deposit {

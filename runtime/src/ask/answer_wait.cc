@@ -162,7 +162,8 @@ StatusOr<bool> IsOpenReentrant(Turn* turn, std::optional<Reentrancy> asked_for) 
         "an ask allows reentrant messages, but ", AskerName(turn),
         " is not reentrant: set SpawnOptions::reentrancy or GrainOptions::reentrancy"));
   }
-  return asked_for.value_or(mode) == Reentrancy::kAllowAll && MayBeOpen(*turn);
+  return asked_for.value_or(mode) == Reentrancy::kAllowAll && MayBeOpen(*turn) &&
+         own->section == nullptr;
 }
 
 Status NoSlotLeft(const ReentrancyState& own, const Turn& turn, const Cell& target) {

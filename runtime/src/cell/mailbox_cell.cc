@@ -8,6 +8,7 @@
 #include "base/describe_exception.h"
 #include "cell/actor_timers.h"
 #include "cell/disposition.h"
+#include "cell/exclusive_section.h"
 #include "cell/message_loop.h"
 #include "messaging/handler_error.h"
 #include "messaging/prefetch.h"
@@ -263,6 +264,10 @@ bool MailboxCell::InspectParked(ParkedAsk* seen, const Envelope* asked) const {
 bool MailboxCell::ParkBeside(ScheduledTurn& turn) { return Interleaving()->Park(turn); }
 
 void MailboxCell::UnparkBeside(ScheduledTurn& turn) { Interleaving()->Unpark(turn); }
+
+void MailboxCell::AwaitOtherHandlers(ScheduledTurn& turn) {
+  ExclusiveSection::Await(static_cast<Turn&>(turn));
+}
 
 void MailboxCell::CancelParked() { Interleaving()->CancelParked(); }
 

@@ -93,6 +93,7 @@ class MailboxCell : public MessageReceiver {
   }
 
   // Runnable:
+  void AwaitOtherHandlers(ScheduledTurn& turn) final;
   NextStep LookAhead() const override;
   void RunSignalTurn(Worker& worker) override;
   std::string_view ClassName() const override { return "(grains)"; }

@@ -23,6 +23,8 @@
 
 namespace quern::internal {
 
+class ExclusiveSection;
+
 class ReentrancyState {
  public:
   // `at_once`: signals that are never deferred. `mark` says where the cell is pinned.
@@ -78,7 +80,8 @@ class ReentrancyState {
   std::vector<Envelope*> TakeAsideFrom(uint64_t sender_id);
 
   const Reentrancy mode;
-  const uint32_t asks_max;  // 0: no limit
+  const uint32_t asks_max;              // 0: no limit
+  ExclusiveSection* section = nullptr;  // while one lives
 
  private:
   void UnlockMark(const Worker& worker);

@@ -129,11 +129,12 @@ std::vector<std::string> CallChain::Paths() const {
 Status CycleError(const CallChain& chain, std::string_view target) {
   const std::vector<std::string> paths = chain.Paths();
   const std::string name(target);
-  return WithReason(absl::FailedPreconditionError(
-                        absl::StrCat("ask cycle: ", absl::StrJoin(paths, " asks "), " asks ", name,
-                                     ", which already waits for this answer. Use Tell() or "
-                                     "PipeTo() for one of these asks")),
-                    Reason::kAskCycle);
+  return WithReason(
+      absl::FailedPreconditionError(absl::StrCat(
+          "ask cycle: ", absl::StrJoin(paths, " asks "), " asks ", name,
+          ", which already waits for this answer. Use Tell() or "
+          "PipeTo() for one of these asks. A reentrant grain must ask outside Update()")),
+      Reason::kAskCycle);
 }
 
 }  // namespace quern::internal

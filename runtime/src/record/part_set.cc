@@ -110,6 +110,8 @@ Status PartSet::BeginUpdate() ABSL_NO_THREAD_SAFETY_ANALYSIS {
   one_update_.Lock();
   updates_ = true;
   update_turn_ = turn;
+  if (turn != nullptr && turn->cell->reentrant() && record_.host() != nullptr)
+    section_ = std::make_unique<ExclusiveSection>(*turn);
   changed_before_update_ = record_.unsaved().has_changed_part();
   for (RecordPart* part : all_) part->BeginUpdate();
   return absl::OkStatus();
@@ -119,6 +121,12 @@ void PartSet::EndUpdate(bool undo) ABSL_NO_THREAD_SAFETY_ANALYSIS {
   updates_ = false;
   for (RecordPart* part : all_) part->EndUpdate(undo);
   if (undo) record_.unsaved().set_has_changed_part(changed_before_update_);
+  if (undo && section_ != nullptr && section_->is_broken()) {
+    record_.host()->LoseState(
+        absl::AbortedError("an Update() has failed after it had held up other handlers for a "
+                           "minute, and may have undone their changes: wait before the Update()"));
+  }
+  section_.reset();
   one_update_.Unlock();
 }
 

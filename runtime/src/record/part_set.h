@@ -8,6 +8,7 @@
 #include <optional>
 #include <vector>
 
+#include "cell/exclusive_section.h"
 #include "cell/turn.h"
 #include "quern/runtime/fiber_sync.h"
 #include "record/new_events.h"
@@ -96,6 +97,7 @@ class PartSet {
   bool changed_before_transaction_ = false;
   const Turn* update_turn_ = nullptr;
   FiberMutex one_update_;
+  std::unique_ptr<ExclusiveSection> section_;  // of the update, in a reentrant grain
 };
 
 }  // namespace quern::internal

@@ -1,5 +1,6 @@
 #include "record/write_queue.h"
 
+#include <exception>
 #include <utility>
 
 #include "quern/runtime/check.h"
@@ -12,14 +13,18 @@ WriteQueue::Front::Front(WriteQueue& queue) ABSL_NO_THREAD_SAFETY_ANALYSIS
       cell_(queue.host_->cell()),
       holds_mailbox_(cell_.reentrant() && cell_.Interleaving()->has_away()) {
   if (holds_mailbox_) cell_.Interleaving()->BeginHold();
+  if (turn_ != nullptr) turn_->passes_sections = true;  // an update may need the front
   queue_.front_.Lock();
-  queue_.at_front_ = CurrentTurn();
+  queue_.at_front_ = turn_;
 }
 
 WriteQueue::Front::~Front() ABSL_NO_THREAD_SAFETY_ANALYSIS {
   queue_.at_front_ = nullptr;
   queue_.front_.Unlock();
   cell_.EndAnswerWait(holds_mailbox_);
+  if (turn_ == nullptr) return;
+  turn_->passes_sections = false;
+  if (cell_.reentrant() && std::uncaught_exceptions() == 0) cell_.AwaitOtherHandlers(*turn_);
 }
 
 void WriteQueue::Open(RecordHost& host, StateClaim claim, uint64_t last_event) {

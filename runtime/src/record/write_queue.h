@@ -46,6 +46,7 @@ class WriteQueue {
    private:
     WriteQueue& queue_;
     MailboxCell& cell_;
+    Turn* const turn_ = CurrentTurn();
     const bool holds_mailbox_;
   };
 

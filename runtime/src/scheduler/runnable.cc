@@ -78,8 +78,12 @@ bool Runnable::BeginPark(ScheduledTurn& turn, Waiter* waiter) {
 
 void Runnable::EndPark(ScheduledTurn& turn) {
   turn.parked_on = nullptr;
-  if (turn.in_group) return;
-  reentrant() ? UnparkBeside(turn) : park_.Clear(turn.worker->index());
+  if (reentrant()) [[unlikely]] {
+    if (!turn.in_group) UnparkBeside(turn);
+    AwaitOtherHandlers(turn);
+  } else if (!turn.in_group) {
+    park_.Clear(turn.worker->index());
+  }
 }
 
 void Runnable::CancelParkedWait() {

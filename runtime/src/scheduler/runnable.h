@@ -49,7 +49,8 @@ struct ScheduledTurn {
   bool in_group = false;         // part of another turn's FiberGroup, which cancels it
   bool over = false;             // the cell may be freed: POSIX signal handlers must not read it
   bool failed = false;  // its handler has returned an error; only a grain resets and reads it
-  uint8_t ignored = 0;  // waits that were refused since it was cancelled (Waiter)
+  bool passes_sections = false;    // it does not wait for an ExclusiveSection
+  uint8_t ignored = 0;             // waits that were refused since it was cancelled (Waiter)
   mutable HandlerEffects effects;  // during a tell, also of earlier messages of this turn
   Headers headers;                 // of what it sends: those of its message, as it has changed them
   // Where the gate of a grain is once it has one, while a handler runs. Null on other turns.
@@ -112,6 +113,8 @@ class Runnable : public Cell {
   // if the cell has been asked to stop.
   bool BeginPark(ScheduledTurn& turn, Waiter* waiter);
   void EndPark(ScheduledTurn& turn);
+  // Suspends until a turn of a reentrant cell may continue after a wait. EndPark() calls it.
+  virtual void AwaitOtherHandlers(ScheduledTurn& /*turn*/) {}
   // Returns true while a handler is suspended in a wait that a stop would cancel.
   bool waiting() const { return parked_worker() != nullptr; }
 

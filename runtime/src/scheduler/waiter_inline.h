@@ -41,7 +41,12 @@ QUERN_ALWAYS_INLINE Waiter::Outcome Waiter::WaitOnFiber(Time deadline, bool canc
   if (visitor_ != nullptr) [[unlikely]]
     ReceiveVisitors();
   if (runner != nullptr) runner->waiter = nullptr;
-  if (turn != nullptr) turn->runnable->EndPark(*turn);
+  if (turn != nullptr) {
+    turn->runnable->EndPark(*turn);
+  } else if (ScheduledTurn* const own = worker_->turn();
+             own != nullptr && own->envelope != nullptr) {
+    own->runnable->AwaitOtherHandlers(*own);
+  }
   return outcome_;
 }
 

@@ -30,6 +30,7 @@ struct FiberGroup::Shared {
   bool is_abandoned = false;  // fibers that have not begun skip their function
 
   void Run(std::list<internal::Turn>::iterator turn, const std::function<void()>& fn) {
+    turn->cell->AwaitOtherHandlers(*turn);
     const Status thrown =
         is_abandoned ? Status() : internal::DescribeException(internal::Caught(fn), "a fiber");
     failure.Update(thrown);

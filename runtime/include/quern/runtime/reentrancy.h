@@ -13,6 +13,8 @@
 // the running one ends or suspends, for whatever reason. With kAllowAll two actors may ask each
 // other and both finish; asking back is not a cycle then.
 //
+// While the function of a State's Update() runs or waits, no other handler of its grain begins or continues.
+//
 // A stop or a failure cancels the handlers that wait. OnStop and the destructor run after the last
 // handler has ended; restarts and passivation wait for it, too. Timers continue to tick. grain.h
 // says when a grain ends.

@@ -319,10 +319,9 @@ class State : public internal::StateBase {
   // marks are restored, and nothing is saved. It returns void, a Status, a reply or a StatusOr of one;
   // Update() returns that as a Status or StatusOr, or fails as Save() does. It copies the value once.
   //
-  // `change` may wait, but what it has asked or told is not undone. While it runs, other updates
-  // wait, and Save() and Clear() fail with FAILED_PRECONDITION, as does an Update() within it. In a
-  // reentrant kind, other handlers see its changes during that wait, and must not make their own
-  // without Update(). Suspends.
+  // `change` may wait, but what it has asked or told is not undone. Within it, Save(), Clear() and
+  // Update() fail with FAILED_PRECONDITION. In a reentrant kind, no other handler begins or continues
+  // while it runs, so an ask that comes back to the grain is a cycle. Suspends.
   template <typename F>
   auto Update(F&& change) {
     return RunUpdate(value_, change, [this] { return Save(); });
