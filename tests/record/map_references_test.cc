@@ -2,6 +2,7 @@
 
 #include <deque>
 #include <functional>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -54,15 +55,16 @@ struct Orders;
 using Scripts = std::deque<std::function<Status(Orders&)>>;
 
 struct Orders : Grain<OrdersApi> {
-  explicit Orders(const Scripts* its_scripts) : scripts(its_scripts) {}
+  explicit Orders(const Scripts* its_scripts) { scripts = its_scripts; }
   Status On(const Play& play) { return scripts->at(play.script)(*this); }
   Status On(const Wait&, Context& context) const { return context.Sleep(2s); }
 
-  const Scripts* const scripts;
+  static inline const Scripts* scripts = nullptr;  // a member would lead to other memory
   State<int64_t> total{this};
   StoredMap<int, Stage> stages{this, "stages"};
   Stage& first = stages.Edit(-1);
   std::string* current = nullptr;
+  std::vector<Stage*> open;
 };
 
 class MapReferencesTest : public ::testing::Test {
@@ -142,6 +144,26 @@ TEST_F(MapReferencesTest, AReferenceInAMemberOutlastsItsHandler) {
     EXPECT_EQ(StoredStage(1), text);
     EXPECT_EQ(StoredStage(-1), text);
   }
+}
+
+TEST_F(MapReferencesTest, AReferenceInAContainerOutlastsItsHandler) {
+  In([](Orders& m) { return m.open.push_back(&m.stages.Edit(1)), m.total.Save(); });
+  EditOthers();
+
+  In([](Orders& m) { return m.open[0]->text = "paid", m.total.Save(); });
+  // After an exception the activation ends without a save.
+  EXPECT_FALSE(orders_.Ask(Add([](Orders&) -> Status { throw std::runtime_error("ends"); })).ok());
+  In([](Orders&) { return Status(); });
+
+  EXPECT_EQ(StoredStage(1), "paid");
+}
+
+TEST_F(MapReferencesTest, TheEndOfAnActivationSavesAChangeThroughAReference) {
+  In([](Orders& m) { return m.open.push_back(&m.stages.Edit(1)), m.total.Save(); });
+
+  In([](Orders& m) { return m.open[0]->text = "paid", Status(); });
+
+  EXPECT_EQ(StoredStage(1), "paid");
 }
 
 TEST_F(MapReferencesTest, AFailedUpdateRestoresWhatAnOlderReferenceHasChanged) {

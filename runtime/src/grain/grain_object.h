@@ -67,6 +67,7 @@ class GrainObject final : public RecordHost {
   std::span<const std::byte> object_bytes() const override {
     return {static_cast<const std::byte*>(instance_.self), instance_.bytes};
   }
+  const GrainBase* grain() const override { return instance_.grain.get(); }
   void NoteMaps() override { has_maps_ = true; }
   const KindRelease& release() const override;
   const KindDescription& description() const override;

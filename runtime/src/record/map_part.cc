@@ -1,6 +1,7 @@
 #include "quern/runtime/internal/map_part.h"
 
 #include <algorithm>
+#include <iterator>
 #include <span>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "base/describe_exception.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/record_format.h"
+#include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/stored_map.h"
 #include "record/record.h"
 
@@ -19,17 +21,39 @@ static_assert(kStoredMapKeyBytesMax <= kRowKeyBytesMax);
 
 namespace {
 
-// Returns the words of `object` that lie in [first, last), as a conservative garbage collector finds its roots.
-// It also reads padding, and atomics that other threads write.
-[[gnu::no_sanitize("address", "thread")]] std::vector<uintptr_t> PointersIn(
-    std::span<const std::byte> object, uintptr_t first, uintptr_t last) {
+uintptr_t AddressOfEntry(const void* entry) { return reinterpret_cast<uintptr_t>(entry); }
+
+// Returns the words of the program's own members that may lead out of the grain's object, as a conservative
+// garbage collector finds its roots. It also reads padding, and atomics that other threads write.
+[[gnu::no_sanitize("address", "thread")]] std::vector<uintptr_t> PointersOfMembers(Record& record) {
+  constexpr uint64_t kAddressMin = 1 << 16;
+  constexpr uint64_t kAddressMax = uint64_t{1} << 48;
+  constexpr uint64_t kWithoutTag = (uint64_t{1} << 56) - 1;  // AArch64 ignores the top byte
+  const RecordHost& host = *record.host();
+  const TypedValue& value = record.value().typed();
+  std::vector<std::pair<const void*, size_t>> stored = {{host.grain(), sizeof(GrainBase)},
+                                                        {&value, value.MemberBytes()}};
+  std::vector<uintptr_t> known = {AddressOfEntry(SystemOf(host.cell()))};
+  for (const RecordPart* part : record.parts().all()) {
+    known.push_back(AddressOfEntry(part));
+    if (part->name().starts_with(kMapPartPrefix))
+      stored.emplace_back(part, static_cast<const MapPart*>(part)->MemberBytes());
+  }
+  const std::span<const std::byte> object = host.object_bytes();
+  const uintptr_t begin = AddressOfEntry(object.data());
   std::vector<uintptr_t> pointers;
   for (size_t at = 0; at + sizeof(uintptr_t) <= object.size(); at += sizeof(uintptr_t)) {
+    const auto covers = [place = begin + at](const auto& member) {
+      return place - AddressOfEntry(member.first) < member.second;
+    };
+    if (std::ranges::any_of(stored, covers)) continue;
     uintptr_t word = 0;
     __builtin_memcpy(&word, object.data() + at, sizeof word);
-    if (word >= first && word < last) pointers.push_back(word);
+    const bool is_address =
+        (word & kWithoutTag) >= kAddressMin && (word & kWithoutTag) < kAddressMax;
+    if (is_address && word - begin >= object.size() && std::ranges::count(known, word) == 0)
+      pointers.push_back(word);
   }
-  std::ranges::sort(pointers);
   return pointers;
 }
 
@@ -41,14 +65,17 @@ MapPart::MapPart(GrainBase* grain, std::string_view name, size_t entry_bytes)
 void MapPart::Lend(void* entry) {
   Loan& loan = loans_[entry];
   loan.number = ++last_loan_;
+  has_borrower_ = true;
   const Turn* const turn = CurrentTurn() != nullptr ? CurrentTurn() : OffloadingTurn();
   const void* const message = turn == nullptr ? nullptr : turn->envelope;  // null in a hook
   if (std::ranges::count(loan.handlers, message) == 0) loan.handlers.push_back(message);
 }
 
 void MapPart::OnHandlerEnd(const void* message) {
+  if (!std::exchange(has_borrower_, false)) return;
   for (auto& [entry, loan] : loans_) {
     std::erase_if(loan.handlers, [&](const void* one) { return one == message || one == nullptr; });
+    has_borrower_ |= !loan.handlers.empty();
   }
 }
 
@@ -63,19 +90,23 @@ bool MapPart::Differ(const void* one, const void* other,
   return differ;
 }
 
-// A save that compared all entries ever edited would cost as much as the map is large.
+// A save that compared all entries ever edited would cost as much as the map is large. But the memory to which
+// a member leads may hold any pointer, and cannot be searched.
 void MapPart::EndOldLoans() {
-  if (loans_.empty() || record().host() == nullptr) return;
-  const auto address = [](const void* entry) { return reinterpret_cast<uintptr_t>(entry); };
-  const std::vector<uintptr_t> members =
-      PointersIn(record().host()->object_bytes(), address(loans_.begin()->first),
-                 address(loans_.rbegin()->first) + entry_bytes_);
+  if (loans_.size() <= 1 || record().host() == nullptr) return;
+  std::vector<const void*> in_members;
+  for (const uintptr_t pointer : PointersOfMembers(record())) {
+    const auto behind =
+        loans_.upper_bound(reinterpret_cast<void*>(pointer));  // NOLINT(performance-no-int-to-ptr)
+    if (behind == loans_.begin()) return;
+    const void* const entry = std::prev(behind)->first;
+    if (pointer - AddressOfEntry(entry) >= entry_bytes_) return;
+    in_members.push_back(entry);
+  }
   std::vector<Loans::iterator> idle;
   for (auto loan = loans_.begin(); loan != loans_.end(); ++loan) {
-    const auto member = std::ranges::lower_bound(members, address(loan->first));
-    const bool is_in_member =
-        member != members.end() && *member < address(loan->first) + entry_bytes_;
-    if (loan->second.handlers.empty() && !is_in_member) idle.push_back(loan);
+    if (loan->second.handlers.empty() && std::ranges::count(in_members, loan->first) == 0)
+      idle.push_back(loan);
   }
   std::ranges::sort(idle, std::greater(), [](Loans::iterator loan) { return loan->second.number; });
   size_t bytes = 0;

@@ -23,8 +23,9 @@ class RecordHost {
   virtual MailboxCell& cell() const = 0;
   virtual const GrainOptions& options() const = 0;
   virtual WallTime WallNow() const = 0;
-  // Returns the memory of the grain's object.
+  // Returns the memory of the grain's object, and the place of its GrainBase there.
   virtual std::span<const std::byte> object_bytes() const = 0;
+  virtual const GrainBase* grain() const = 0;
   // Has PartSet::OnHandlerEnd() called from now on.
   virtual void NoteMaps() = 0;
   // Return this program's version of the kind, and what its store knew of the others when that began.

@@ -32,6 +32,7 @@ class RecordValue {
   bool exists() const { return exists_; }
   uint32_t stored_version() const { return stored_version_; }
 
+  const TypedValue& typed() const { return typed_; }
   ValueType type() const { return typed_.Type(); }
   // Returns this program's version of the kind.
   KindRelease Describe(const GrainOptions& options) const;

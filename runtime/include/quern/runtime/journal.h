@@ -200,6 +200,7 @@ class Journal final : private internal::StateBase {
     type.is_journal = true;
     return type;
   }
+  size_t MemberBytes() const override { return sizeof(*this); }
   ValueView View() override { return {internal::LayoutSchema<T>(), &value_}; }
 
   const uint64_t snapshot_every_;

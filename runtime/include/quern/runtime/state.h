@@ -157,6 +157,8 @@ class TypedValue {
   };
   virtual ValueView View() = 0;
   virtual ValueType Type() const { return {}; }
+  // Returns the size of the member that begins with this object.
+  virtual size_t MemberBytes() const { return 0; }
   // Applies the last `count` stored events to the value that DecodeValue() has read. Suspends.
   virtual Status Replay(uint64_t count);
 
@@ -384,6 +386,7 @@ class State : public internal::StateBase {
     type.migration = reinterpret_cast<internal::ValueType::AnyMigration>(migrate_);
     return type;
   }
+  size_t MemberBytes() const override { return sizeof(*this); }
   bool Migrates(uint32_t from) const { return migrate_ != nullptr && from < schema_version(); }
 
   mutable internal::UnknownFields unknown_;  // follows the bytes of each save

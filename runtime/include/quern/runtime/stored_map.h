@@ -85,9 +85,9 @@ class StoredMap final : private internal::MapPart {
   auto upper_bound(KeyView key) const { return entries_.upper_bound(key); }
 
   // Returns the value for a change, and adds V{} if it is missing. Each save compares the entry, and each
-  // Update() copies it, until the calling handler has returned, and then for as long as a member of the grain
-  // points to the value or one of its fields. Quern cannot see pointers in containers or other heap objects:
-  // keep keys there.
+  // Update() copies it, for as long as the calling handler or a member of the grain may point to it. A member
+  // that leads to other memory, such as a container, may point to any entry that this has ever returned. In such
+  // a grain, change a large map with Set().
   V& Edit(KeyView key) {
     Entry& entry = *entries_.try_emplace(NoteChange(key)).first;
     Lend(&entry);
@@ -187,6 +187,8 @@ class StoredMap final : private internal::MapPart {
       if (!Encode(entry, &bytes).ok() || bytes != loan.saved) changed_.emplace(entry.first, true);
     }
   }
+
+  size_t MemberBytes() const override { return sizeof(*this); }
 
   bool FindChangedLoans() override {
     bool has_any = false;

@@ -22,6 +22,8 @@ class MapPart : public RecordPart {
   void OnHandlerEnd(const void* message);
   // Returns true if a lent entry has changed since the last save or call, and adds it to the next save.
   virtual bool FindChangedLoans() = 0;
+  // Returns the size of the member that begins with this object.
+  virtual size_t MemberBytes() const = 0;
 
  protected:
   struct ChangedEntry {
@@ -65,6 +67,7 @@ class MapPart : public RecordPart {
   const size_t entry_bytes_;
   Loans loans_;
   uint64_t last_loan_ = 0;
+  bool has_borrower_ = false;  // a loan may have a handler
 };
 
 }  // namespace quern::internal
