@@ -1,5 +1,6 @@
 // An idempotency key covers the calls that its handler makes.
 
+#include <map>
 #include <stdexcept>
 #include <vector>
 
@@ -344,6 +345,67 @@ TEST(NestedCallsInRowsTest, ARetryContinuesAfterTheRepliesHaveBecomeRows) {
     if (calls % 200 != 0) continue;
     system.RunFor(1min);
     EXPECT_EQ(Show(AskWithKey(order, "k", Play{})), "1");
+  }
+}
+
+TEST(NestedCallsAcrossReleasesTest, ARetryDoesNotRepeatACallWhoseReplyHasExpired) {
+  const Script script = [](Wallet&, Context& context) {
+    context.Grain<WalletApi>("a").Ask(Pay{100}).IgnoreError();
+    return context.Grain<WalletApi>("busy").Ask(Get{}, 1s);
+  };
+  for (const Duration kept_later : {Duration(1min), Duration(2h)}) {
+    MemoryStateStore store;
+    const auto host = [&](StepSystem& system, Duration kept) {
+      EXPECT_THAT(system.Host<Wallet>({.kind = "order", .keep_replies = 1h}, &script), IsOk());
+      EXPECT_THAT(system.Host<Wallet>({.keep_replies = kept}, &script), IsOk());
+      return system.Grain<WalletApi>("a", "order");
+    };
+    {
+      StepSystem first({.system = {.state_store = &store}});
+      const auto order = host(first, 1min);
+      first.Grain<WalletApi>("busy").Tell(Nap{});
+      ASSERT_EQ(Show(AskWithKey(order, "k", Play{})), "DEADLINE_EXCEEDED resumable");
+      first.RunFor(10min);
+    }
+    StepSystem second({.system = {.state_store = &store}});
+    second.RunFor(11min);
+
+    EXPECT_EQ(Show(AskWithKey(host(second, kept_later), "k", Play{})), "DEADLINE_EXCEEDED final");
+
+    EXPECT_EQ(Show(second.Grain<WalletApi>("a").Ask(Get{})), "100");
+  }
+}
+
+TEST(ClusterNestedCallsTest, ARetryAfterTheCrashOfItsNodePaysOnce) {
+  const std::map<std::string, std::string> replies = {{"wallet", "100"}, {"plain", "UNKNOWN"}};
+  for (const auto& [kind, reply] : replies) {
+    const Script script = [&to = kind](Wallet&, Context& context) {
+      auto paid = context.Grain<WalletApi>("a", to).Ask(Pay{100});
+      context.Sleep(3s).IgnoreError();
+      return paid;
+    };
+    const GrainPlacement local{.strategy = PlacementStrategy::kLocal};
+    TestCluster cluster(
+        {.nodes = 3,
+         .kinds = {KindOf<Wallet>({.placement = local, .keep_replies = 1h}, &script),
+                   KindOf<Wallet>({.kind = "plain", .placement = local}, &script)}});
+    const auto wallet = cluster.system(0).Grain<WalletApi>("a", kind);
+    const auto order = cluster.system(2).Grain<WalletApi>("order");
+    ASSERT_EQ(Show(wallet.Ask(Get{})), "0");
+    ASSERT_EQ(Show(cluster.system(1).Grain<WalletApi>("order").Ask(Get{})), "0");
+    {
+      const HeaderScope scope({{kIdempotencyKeyHeader, "k"}});
+      auto first = order.AskAsync(Play{}, 1min);
+      cluster.RunFor(1s);
+      cluster.Crash(1);
+      ASSERT_FALSE(std::move(first).Await().ok());
+    }
+    ASSERT_THAT(cluster.Settle(), IsOk());
+    ASSERT_EQ(Show(wallet.Ask(Get{})), "100");
+
+    EXPECT_EQ(Show(AskWithKey(order, "k", Play{})), reply);
+
+    EXPECT_EQ(Show(wallet.Ask(Get{})), "100");
   }
 }
 

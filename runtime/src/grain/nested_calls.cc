@@ -1,5 +1,6 @@
 #include "grain/nested_calls.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
@@ -111,6 +112,9 @@ bool NestedCalls::AddKey(const GrainId& target, const WireEntry& wire, Envelope&
   if (AddCall(key.id, call)) key.sent_since = since_;
   if ((own_key.empty() && !key.AddTo(envelope, call)) || kind == nullptr || ignores_keys)
     return false;
+  // A later release may keep replies for longer, and would take a forgotten call for a new one.
+  if (own_key.empty())
+    kept_until_ = std::min(kept_until_, WallTimeAfter(since_, kind->options.keep_replies));
   may_leave_cluster_ |= kind->options.placement.scope != GrainScope::kDatacenter;
   // The receiver of a key that the handler has chosen cannot know that it has forgotten it.
   return own_key.empty() || kind->options.keep_replies >= activation_.kind().options.keep_replies;
@@ -164,7 +168,7 @@ bool NestedCalls::MayResume(const Status& error) const {
 // The bytes are varints: the two times, may_leave_cluster_, and the number and the topic of each call.
 std::string NestedCalls::Encode() const {
   std::string bytes;
-  for (const WallTime time : {since_, expires_}) {
+  for (const WallTime time : {since_, std::min(expires_, kept_until_)}) {
     AppendVarint(static_cast<uint64_t>(time.time_since_epoch().count()), &bytes);
   }
   AppendVarint(may_leave_cluster_ ? 1 : 0, &bytes);

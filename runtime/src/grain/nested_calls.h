@@ -93,6 +93,7 @@ class NestedCalls final : public CallKeys {
   std::map<std::string, uint64_t> ordinals_;  // counts equal calls
   std::map<uint64_t, Call>
       calls_;  // by the digest of their id; at most one beyond kResumableCallsMax
+  WallTime kept_until_ = WallTime::max();  // by each receiver of a derived key
   uint64_t sent_ = 0;
   size_t owed_ = 0;  // the calls with `is_owed`
   bool is_resumed_ = false;
