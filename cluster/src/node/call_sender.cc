@@ -9,6 +9,7 @@
 #include "quern/remoting/internal/worker_lanes.h"
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/internal/returned_messages.h"
+#include "quern/runtime/internal/sender_epochs.h"
 #include "quern/runtime/limits.h"
 
 namespace quern::cluster {
@@ -18,6 +19,21 @@ namespace {
   std::move(message).Fail(absl::FailedPreconditionError(
       "the call has an idempotency key, but the node of " + id.ToString() +
       " runs an older Quern, which would ignore it: finish the upgrade first"));
+}
+
+// Fences a call that has waited for a grain on this node, as another node would when it arrives. A later
+// activation of its sender on this node is no reason, because its calls wait in the same line.
+bool FailIfOvertaken(GrainCall& call, const WaitingLine& line) {
+  if (call.passed_on || !CanBeOvertaken(call.message) || line.HasEnded(call.message.sender()) ||
+      !quern::internal::HasHeardFromSuccessor(call.message)) {
+    return false;
+  }
+  std::move(call.message)
+      .Fail(
+          WithReason(absl::AbortedError("call " + call.id.ToString() +
+                                        ": a later activation of its sender may have overtaken it"),
+                     Reason::kStaleEpoch));
+  return true;
 }
 
 }  // namespace
@@ -173,7 +189,8 @@ void CallSender::SendInspected(WaitingLine& line, const StatusOr<Location>& foun
     if (!found.ok()) {
       std::move(message).Fail(found.status());
     } else if (found->is_local) {
-      DeliverIfActive(*parts_.local, call->id, std::move(message));
+      if (!FailIfOvertaken(*call, line))
+        DeliverIfActive(*parts_.local, call->id, std::move(message));
     } else {
       if (CanBeOvertaken(message)) line.AddRoute({.peer = found->peer, .epoch = found->epoch});
       const Location whichever{.peer = found->peer, .epoch = kIfActive};
@@ -229,6 +246,10 @@ std::optional<Duration> CallSender::DeliverLineHere(WaitingLine& line, const Loc
       if (pause) return pause;
     }
     const bool counts = quern::internal::IsTellOfProgram(call->message);
+    if (FailIfOvertaken(*call, line)) {
+      if (counts) ++dropped_tells_;
+      continue;
+    }
     const auto told = DeliverHere(call->id, location, call->message, DirectDelivery::kNotAllowed);
     if (told == TellResult::kAccepted) continue;
     const std::optional<Duration> its_pause =

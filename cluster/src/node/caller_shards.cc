@@ -71,18 +71,21 @@ std::function<bool()> CallerShards::EarlierCallsHaveEnded() {
   };
 }
 
-std::vector<GrainId> CallerShards::TakeReceivers(const GrainId& sender, const Epoch& epoch) {
+std::vector<GrainId> CallerShards::TakeReceivers(const GrainId& sender) {
   std::vector<GrainId> receivers;
   for (Shard& shard : shards_) {
     absl::MutexLock lock(&shard.mutex);
-    size_t next = receivers.size();
-    for (shard.recent.Take(sender, &receivers); next < receivers.size(); ++next) {
-      const auto waiting = shard.waiting.find(receivers[next]);
-      if (waiting != shard.waiting.end()) waiting->second.NoteEnded(sender, epoch);
-    }
+    shard.recent.Take(sender, &receivers);
   }
   std::ranges::sort(receivers);
   return receivers;
+}
+
+void CallerShards::NoteEnded(const GrainId& receiver, const GrainId& sender, const Epoch& epoch) {
+  Shard& shard = Of(receiver);
+  absl::MutexLock lock(&shard.mutex);
+  const auto waiting = shard.waiting.find(receiver);
+  if (waiting != shard.waiting.end()) waiting->second.NoteEnded(sender, epoch);
 }
 
 void CallerShards::Stop() {

@@ -76,7 +76,9 @@ class CallerShards {
 
   // Returns the receivers of the recent tells of an activation that has ended. They are sorted, so that
   // a simulation repeats.
-  std::vector<GrainId> TakeReceivers(const GrainId& sender, const Epoch& epoch);
+  std::vector<GrainId> TakeReceivers(const GrainId& sender);
+  // Acts as WaitingLine::NoteEnded(), if the receiver has a line.
+  void NoteEnded(const GrainId& receiver, const GrainId& sender, const Epoch& epoch);
 
   // Fails the calls that wait, and marks each shard as stopped.
   void Stop();

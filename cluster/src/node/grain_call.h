@@ -56,6 +56,7 @@ struct GrainCall {
   std::weak_ptr<void> caller;  // for the reply, whose callback has room for one pointer only
   int redirects = 0;
   bool forwarded = false;  // it came from a peer, and has passed the check of its sender's epoch
+  bool passed_on = false;  // an activation that has ended was to get it
   bool encoded = false;    // in advance, as far as its Codec can
   bool inspected = false;  // it was in its line when the latest inspection began
   const GrainCaller::Inspect* if_active = nullptr;  // set if it must not activate its grain

@@ -53,14 +53,18 @@ void LineDriver::Flush(const GrainId& id, const Epoch& addressed, Flushed done) 
 
 void LineDriver::FlushTellsOf(const GrainId& sender, const Epoch& epoch,
                               std::function<void()> done) {
-  const std::vector<GrainId> receivers = shards_.TakeReceivers(sender, epoch);
+  const std::vector<GrainId> receivers = shards_.TakeReceivers(sender);
   if (receivers.empty()) return done();
   const std::shared_ptr<CallerShards> shards(shared_from_this(), &shards_);
   const SenderFlush::Parts parts{executor_, clock_, *flusher_, options_, shards};
   const auto flush = std::make_shared<SenderFlush>(parts, receivers, std::move(done));
   flush->Limit();
   for (const GrainId& receiver : receivers) {
-    const Flushed count = [flush, receiver](const Location&) { flush->OnFlushed(receiver); };
+    const Flushed count = [flush, receiver, sender, epoch, weak = parts.shards](const Location&) {
+      const auto alive = weak.lock();
+      if (alive != nullptr && flush->Awaits(receiver)) alive->NoteEnded(receiver, sender, epoch);
+      flush->OnFlushed(receiver);
+    };
     receiver.kind.starts_with(kActorTargetMark) ? flusher_->FlushActor(receiver, count)
                                                 : Flush(receiver, Epoch(), count);
   }

@@ -2,8 +2,9 @@
 // activation of the sender begins when it is done.
 //
 // The activation of a receiver may itself wait for the sender. So a receiver that is not located is given up
-// once two probes in a row find it unchanged; its tells stay in their line, and are not fenced. A slow node or
-// network delays the probes, too, and is therefore awaited. Executor only.
+// once two probes in a row find it unchanged; a slow node or network delays the probes, too, and is awaited.
+// The tells for a receiver that is given up stay in their line with their epoch, so they become dead letters if
+// a message of the next activation reaches that receiver's node first. Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_SENDER_FLUSH_H_
 #define QUERN_CLUSTER_SRC_NODE_SENDER_FLUSH_H_
@@ -48,6 +49,8 @@ class SenderFlush : public std::enable_shared_from_this<SenderFlush> {
       for (const GrainId& receiver : open_) Probe(receiver, std::nullopt);
     });
   }
+
+  bool Awaits(const GrainId& receiver) const { return open_.contains(receiver); }
 
   void OnFlushed(const GrainId& receiver) {
     if (open_.erase(receiver) == 0 || !open_.empty()) return;

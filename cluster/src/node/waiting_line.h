@@ -59,7 +59,8 @@ class WaitingLine {
   bool is_encoding() const { return is_encoding_; }
   void SetEncoding(bool on) { is_encoding_ = on; }
 
-  // Notes that a sender has ended in order, so that its epoch must not fence its waiting tells.
+  // Notes that the flush of a sender that has ended is done. Later tells cannot overtake those that still
+  // wait, so its epoch must not fence them.
   void NoteEnded(const GrainId& sender, const Epoch& epoch) { ended_.emplace(sender, epoch); }
   bool HasEnded(const SenderStamp& sender) const {
     return !ended_.empty() && ended_.contains({sender.grain, sender.epoch});

@@ -26,28 +26,31 @@ std::string AsIssued(Epoch epoch) {
 EpochGuard::EpochGuard(size_t grains_max)
     : shard_grains_max_(std::max<size_t>(1, grains_max / kShards)) {}
 
-Epoch EpochGuard::RaiseTo(const GrainId& id, const Epoch& epoch) {
+Epoch EpochGuard::RaiseTo(const GrainId& id, const Epoch& epoch, bool is_heard) {
   Shard& shard = ShardOf(id);
   absl::MutexLock lock(&shard.mutex);
   if (!shard.by_use.empty()) {
-    const auto& [last, highest] = shard.by_use.front();
-    if (highest == epoch && IsSameText(last.key, id.key) && IsSameText(last.kind, id.kind))
+    const auto& [last, known] = shard.by_use.front();
+    if (known.highest == epoch && known.heard == epoch && IsSameText(last.key, id.key) &&
+        IsSameText(last.kind, id.kind))
       return epoch;
   }
   const auto found = shard.by_id.find(id);
   if (found != shard.by_id.end()) {
     shard.by_use.splice(shard.by_use.begin(), shard.by_use, *found);
-    Epoch& highest = (*found)->second;
-    highest = std::max(highest, epoch);
-    return highest;
+    Epochs& known = (*found)->second;
+    known.highest = std::max(known.highest, epoch);
+    if (is_heard && known.highest == epoch) known.heard = epoch;
+    return known.highest;
   }
+  const Epochs first{epoch, is_heard ? epoch : Epoch()};
   if (shard.by_id.size() < shard_grains_max_) {
-    shard.by_use.emplace_front(id, epoch);
+    shard.by_use.emplace_front(id, first);
   } else {  // reuse the entry, because constant freeing and allocating would fragment the heap
     const auto silent = std::prev(shard.by_use.end());
     shard.by_id.erase(silent);
     silent->first = id;
-    silent->second = epoch;
+    silent->second = first;
     shard.by_use.splice(shard.by_use.begin(), shard.by_use, silent);
   }
   shard.by_id.insert(shard.by_use.begin());
@@ -55,14 +58,14 @@ Epoch EpochGuard::RaiseTo(const GrainId& id, const Epoch& epoch) {
 }
 
 bool EpochGuard::Raise(const GrainId& id, const Epoch& epoch) {
-  return RaiseTo(id, epoch) == epoch;
+  return RaiseTo(id, epoch, /*is_heard=*/false) == epoch;
 }
 
 Status EpochGuard::Check(const SenderStamp& from) {
   if (from.grain.kind.empty() || from.epoch.IsZero()) return absl::OkStatus();
-  const Epoch highest = IsForeign(from.epoch)
-                            ? RaiseTo(WithMark(from.grain, from.epoch.home_term), from.epoch)
-                            : RaiseTo(from.grain, from.epoch);
+  const Epoch highest = IsForeign(from.epoch) ? RaiseTo(WithMark(from.grain, from.epoch.home_term),
+                                                        from.epoch, /*is_heard=*/true)
+                                              : RaiseTo(from.grain, from.epoch, /*is_heard=*/true);
   if (highest == from.epoch) return absl::OkStatus();
   return WithReason(
       absl::AbortedError("message from " + from.grain.ToString() + " at epoch " +
@@ -78,11 +81,11 @@ void EpochGuard::Clear() {
   }
 }
 
-Epoch EpochGuard::Highest(const GrainId& id) const {
+EpochGuard::Epochs EpochGuard::Find(const GrainId& id) const {
   const Shard& shard = ShardOf(id);
   absl::MutexLock lock(&shard.mutex);
   const auto found = shard.by_id.find(id);
-  return found == shard.by_id.end() ? Epoch{} : (*found)->second;
+  return found == shard.by_id.end() ? Epochs{} : (*found)->second;
 }
 
 }  // namespace quern::internal

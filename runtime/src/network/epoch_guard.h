@@ -31,7 +31,7 @@ namespace quern::internal {
 
 class EpochGuard {
  public:
-  explicit EpochGuard(size_t grains_max = kSenderEpochsMax);  // 9 MB when full of short keys
+  explicit EpochGuard(size_t grains_max = kSenderEpochsMax);  // 11 MB when full of short keys
 
   // Remembers `epoch` unless a higher one is known. Returns false if one is.
   bool Raise(const GrainId& id, const Epoch& epoch);
@@ -45,10 +45,16 @@ class EpochGuard {
   void Clear();
 
   // Returns the zero epoch if the grain is unknown or forgotten.
-  Epoch Highest(const GrainId& id) const;
+  Epoch Highest(const GrainId& id) const { return Find(id).highest; }
+  // Likewise, for the epochs that have passed Check().
+  Epoch HighestHeard(const GrainId& id) const { return Find(id).heard; }
 
  private:
-  using Entry = std::pair<GrainId, Epoch>;
+  struct Epochs {
+    Epoch highest;
+    Epoch heard;
+  };
+  using Entry = std::pair<GrainId, Epochs>;
   using Entries = std::list<Entry>;
 
   struct IdHash {
@@ -76,7 +82,8 @@ class EpochGuard {
   static constexpr int kShardShift = 60;
 
   // Raises the epoch to at least `epoch`, and returns the highest one known.
-  Epoch RaiseTo(const GrainId& id, const Epoch& epoch);
+  Epoch RaiseTo(const GrainId& id, const Epoch& epoch, bool is_heard);
+  Epochs Find(const GrainId& id) const;
 
   static size_t PlaceOf(const GrainId& id) { return GrainIdHash()(id) >> kShardShift; }
   Shard& ShardOf(const GrainId& id) { return shards_[PlaceOf(id)]; }

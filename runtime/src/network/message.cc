@@ -15,7 +15,9 @@
 #include "network/proxy_cell.h"
 #include "network/services.h"
 #include "network/wire_layouts.h"
+#include "quern/runtime/internal/foreign_epoch.h"
 #include "quern/runtime/internal/returned_messages.h"
+#include "quern/runtime/internal/sender_epochs.h"
 #include "quern/runtime/internal/wire_namesakes.h"
 #include "quern/runtime/network_port.h"
 
@@ -135,6 +137,12 @@ void internal::CompleteAsk(RemoteMessage message, std::string_view encoded_reply
     }
   }
   internal::FinishEnvelope(envelope);
+}
+
+bool internal::HasHeardFromSuccessor(const RemoteMessage& message) {
+  const SenderStamp& from = message.sender();
+  return !from.grain.kind.empty() && !from.epoch.IsZero() && !IsForeign(from.epoch) &&
+         ServicesOf(message.get()).sender_epochs().HighestHeard(from.grain) > from.epoch;
 }
 
 void RemoteMessage::Fail(Status status) && {

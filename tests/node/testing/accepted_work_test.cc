@@ -438,4 +438,42 @@ TEST(SenderFlushCycleTest, TheActivationOfAReceiverCanAskItsSender) {
   EXPECT_THAT(seen["a"], HasSubstr("got 1"));
 }
 
+// Fails to activate for lack of its store, until the test lets it.
+struct LateSink : Sink {
+  LateSink(std::map<std::string, std::string>* all, const bool* may)
+      : Sink(all), may_activate(may) {}
+
+  Status OnActivate() override {
+    return *may_activate
+               ? Status()
+               : WithReason(absl::UnavailableError("no store"), Reason::kStorageUnavailable);
+  }
+
+  const bool* may_activate;
+};
+
+// The parameter is the node of the receiver. The first activation of the sender is on node 0.
+class LateTellTest : public ::testing::TestWithParam<int> {};
+INSTANTIATE_TEST_SUITE_P(Receiver, LateTellTest, ::testing::Values(0, 2));
+
+TEST_P(LateTellTest, ATellThatWasGivenUpNeverFollowsOneOfTheNextActivation) {
+  std::map<std::string, std::string> seen;
+  bool may_activate = false;
+  const auto configure = [&](int node, ClusterNodeOptions& options) {
+    options.kinds = {KindOf<Relay>({.placement = {.strategy = PlacementStrategy::kLocal}}, &seen)};
+    if (node == GetParam()) options.kinds.push_back(KindOf<LateSink>({}, &seen, &may_activate));
+  };
+  TestCluster cluster({.configure = configure});
+  cluster.system(0).Grain<RelayApi>("a").Tell(Number{"a", 1});
+  cluster.system(0).Grain<RelayApi>("alone").Tell(Number{"alone", 1});
+  cluster.RunFor(15s);
+
+  may_activate = true;
+  cluster.system(1).Grain<RelayApi>("a").Tell(Number{"a", 2});
+  cluster.RunFor(10s);
+
+  EXPECT_THAT(seen["a"], ::testing::EndsWith("got 2"));
+  EXPECT_EQ(seen["alone"], " sent 1 got 1");
+}
+
 }  // namespace quern::accepted_work

@@ -5,13 +5,18 @@
 #define QUERN_RUNTIME_INTERNAL_SENDER_EPOCHS_H_
 
 namespace quern {
+class RemoteMessage;
 class System;
-}
+}  // namespace quern
 
 namespace quern::internal {
 
 // Forgets these epochs. For a process that has outlived all nodes, whose successors may count anew.
 void ForgetSenderEpochs(System& system);
+
+// Returns true if a later activation of the grain that has sent this message has reached the message's System
+// over the network.
+bool HasHeardFromSuccessor(const RemoteMessage& message);
 
 }  // namespace quern::internal
 
