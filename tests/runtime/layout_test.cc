@@ -18,6 +18,10 @@
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/unknown_fields.h"
 
+using Grown = std::tuple<int16_t, int16_t, int16_t>;
+template <>
+inline constexpr std::string_view quern::kChangesOf<Grown> = "appended";
+
 namespace quern::layout_test {
 
 using ::testing::AllOf;
@@ -153,6 +157,29 @@ TEST(LayoutTest, ATypeThatMeansTheSameIsRead) {
   EXPECT_EQ(Retyped<std::optional<int>>(5).value().value, 5);
   EXPECT_EQ(Retyped<std::vector<int>>(5).value().value, std::vector{5});
   EXPECT_EQ(Retyped<Book>(std::tuple<std::string, int, int>("ann", 1, 2)).value().value.cents, 2);
+}
+
+TEST(LayoutTest, ATupleOfAnotherSizeIsRefusedIfAnElementMayHaveMoved) {
+  using std::string, std::tuple;
+  const auto why = [](const auto& read) { return read.status().ToString(); };
+
+  EXPECT_THAT(why(Retyped<tuple<int, int, int>>(std::pair(1, 2))), HasSubstr("\"appended\""));
+  EXPECT_THAT(why(Retyped<std::pair<int, int>>(tuple(1, 2, 3))), HasSubstr("\"appended\""));
+  EXPECT_THAT(why(Retyped<Book>(std::pair<string, int>("ann", 2))), HasSubstr("\"appended\""));
+  EXPECT_EQ((Retyped<tuple<int, int, string>>(std::pair(1, 2)).value().value), tuple(1, 2, ""));
+  EXPECT_EQ(Retyped<Grown>(std::pair(1, 2)).value().value, Grown(1, 2, 0));
+}
+
+template <int>
+struct Amount {
+  int cents = 0;
+};
+
+TEST(LayoutTest, AnAlternativeIsRefusedIfItHasGotANamesake) {
+  using Two = std::variant<Amount<1>, Amount<2>>;
+
+  EXPECT_FALSE((Retyped<std::variant<Amount<0>, Amount<1>, Amount<2>>>(Two()).ok()));
+  EXPECT_TRUE((Retyped<std::variant<Amount<1>, Amount<2>, int>>(Two()).ok()));
 }
 
 template <typename B>

@@ -22,6 +22,10 @@ std::optional<Layout::Changes> ParseChanges(std::string_view text) {
   for (const absl::string_view part : absl::StrSplit(all, ',', absl::SkipWhitespace())) {
     std::string spaced(part);
     absl::RemoveExtraAsciiWhitespace(&spaced);
+    if (spaced == "appended") {
+      changes.emplace(kAppendedMark, kAppendedMark);
+      continue;
+    }
     absl::string_view item = spaced;
     const bool is_removal = absl::ConsumePrefix(&item, "removed ");
     if (!is_removal && !absl::ConsumePrefix(&item, "renamed ")) return std::nullopt;

@@ -14,6 +14,9 @@
 
 namespace quern::internal {
 
+// The text "appended" is kept as a rename of this name to itself, which all readers of layouts accept.
+inline constexpr char kAppendedMark[] = "+";
+
 // Convert from and to a text like "renamed sum to cents, removed debt". The first returns nothing for any other text.
 std::optional<Layout::Changes> ParseChanges(std::string_view text);
 std::string ChangesText(const Layout::Changes& changes);
@@ -26,6 +29,8 @@ class DeclaredChanges {
  public:
   DeclaredChanges(const Layout::Changes& of_writer, const Layout::Changes& of_reader);
 
+  // Returns true if the elements without a name keep their positions.
+  bool HasAppended() const { return Mentions(kAppendedMark); }
   bool Mentions(const std::string& name) const { return renamed_.contains(name); }
   // Returns true if renames lead from one name to the other, and neither program has removed it.
   bool IsRenamed(const std::string& written, const std::string& read) const;

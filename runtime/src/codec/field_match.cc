@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <map>
 
 namespace quern::internal {
@@ -41,6 +42,32 @@ size_t FamilyOf(Layout::Type type) {
   return type <= Layout::Type::kTimePoint ? 2 : 3;
 }
 
+// Returns a text that is equal for fields which only their positions tell apart.
+std::string ShapeOf(const Layout& layout, const Layout::Field& field, bool looks_inside = true) {
+  std::string shape = {static_cast<char>(field.type), static_cast<char>(field.count)};
+  if (!field.has_node()) return shape;
+  const Layout::Node& node = layout.nodes[field.node];
+  if (!node.name.empty() || !looks_inside) return shape + node.name;
+  for (const Layout::Field& inner : node.fields) shape += ShapeOf(layout, inner, false);
+  return shape;
+}
+
+std::vector<size_t> ShapeHashesIn(const FieldMatch::Side& side) {
+  std::vector<size_t> shapes;
+  shapes.reserve(side.node.fields.size());
+  for (const Layout::Field& field : side.node.fields)
+    shapes.push_back(std::hash<std::string>()(ShapeOf(side.layout, field)));
+  return shapes;
+}
+
+// Returns true if appending is the only way to make `longer` by adding to `shorter`.
+bool IsOnlyAppended(const std::vector<size_t>& shorter, const std::vector<size_t>& longer) {
+  if (shorter.empty()) return true;
+  const auto added = longer.begin() + static_cast<std::ptrdiff_t>(shorter.size());
+  return std::equal(longer.begin(), added, shorter.begin()) &&
+         std::find(added, longer.end(), shorter.back()) == longer.end();
+}
+
 }  // namespace
 
 FieldMatch::FieldMatch(const Side& written, const Side& read)
@@ -53,6 +80,7 @@ FieldMatch::FieldMatch(const Side& written, const Side& read)
   const DeclaredChanges changes(written.node.changes, read.node.changes);
   JoinRenamed(written, changes);
   if (written.node.is_variant) JoinByType(written, read);
+  if (fates_.size() != taken_.size() && !changes.HasAppended()) DoubtPositions(written, read);
   if (in_order_) JoinByPosition(written, read);
   FindRivals(written, read, changes);
 }
@@ -110,6 +138,27 @@ void FieldMatch::JoinByPosition(const Side& written, const Side& read) {
     if (written_labels_[i] == read_labels_[i] ||
         (may_differ ? lacks_from || lacks_to : lacks_from && lacks_to))
       Join(i, i, field);
+  }
+}
+
+// A tuple or a variant has another size. An element may have been inserted or removed before others.
+void FieldMatch::DoubtPositions(const Side& written, const Side& read) {
+  if (taken_.empty()) return;
+  if (!written.node.is_variant && !IsNameless(written, 0) && !IsNameless(read, 0)) return;
+  const std::vector<size_t> from = ShapeHashesIn(written);
+  const std::vector<size_t> to = ShapeHashesIn(read);
+  const bool is_clear =
+      from.size() < to.size() ? IsOnlyAppended(from, to) : IsOnlyAppended(to, from);
+  for (size_t i = 0; i < from.size(); ++i) {
+    if (fates_[i].number != 0) continue;
+    if (!written.node.is_variant) {
+      fates_[i].may_have_moved = !is_clear;
+    } else if (in_order_ && i < to.size() && !taken_[i] &&
+               (written_labels_[i] == read_labels_[i] || IsNameless(written, i))) {
+      const auto namesakes = std::ranges::count(to, from[i]);
+      fates_[i].may_have_moved =
+          namesakes != 0 && (from[i] != to[i] || namesakes != std::ranges::count(from, from[i]));
+    }
   }
 }
 

@@ -20,9 +20,10 @@ class FieldMatch {
     const Layout::Node& node;
   };
   struct Fate {
-    uint32_t number = 0;       // at the reader; 0 if the reader lacks the field
-    uint32_t rival = 0;        // a new field of the reader that it may have been renamed to
-    bool is_declared = false;  // the reader says that it has removed the field
+    uint32_t number = 0;          // at the reader; 0 if the reader lacks the field
+    uint32_t rival = 0;           // a new field of the reader that it may have been renamed to
+    bool is_declared = false;     // the reader says that it has removed the field
+    bool may_have_moved = false;  // it has no name, and its position is no evidence
   };
 
   FieldMatch(const Side& written, const Side& read);
@@ -40,6 +41,7 @@ class FieldMatch {
   void JoinByType(const Side& written, const Side& read);
   void JoinRenamed(const Side& written, const DeclaredChanges& changes);
   void JoinByPosition(const Side& written, const Side& read);
+  void DoubtPositions(const Side& written, const Side& read);
   void FindRivals(const Side& written, const Side& read, const DeclaredChanges& changes);
 
   const std::vector<std::string> written_labels_;

@@ -95,8 +95,10 @@ void Translation::Match(Pair& pair) const {
   const FieldMatch match({from_, from_.nodes[pair.from]}, {to_, to_.nodes[pair.to]});
   pair.in_order = match.in_order();
   for (const FieldMatch::Fate& fate : match.fates()) {
-    pair.routes.push_back(
-        {.number = fate.number, .conflict = fate.rival, .is_declared = fate.is_declared});
+    pair.routes.push_back({.number = fate.number,
+                           .conflict = fate.may_have_moved ? 1 : fate.rival,
+                           .is_declared = fate.is_declared,
+                           .may_have_moved = fate.may_have_moved});
   }
 }
 
@@ -296,6 +298,15 @@ Status Translation::Conflict(const Pair& pair, uint32_t number) const {
   const Route& route = pair.routes[number - 1];
   const std::string what = "cannot read " + NameOf(pair, number);
   constexpr char kMigrate[] = "; a State can also get a higher schema version with a migration";
+  if (route.may_have_moved) {
+    return CannotTranslate(absl::StrCat(
+        what, ": only its position identifies it, and its tuple or variant had ",
+        pair.routes.size(), " elements and has ", to_.nodes[pair.to].fields.size(),
+        " in this program. If no element has moved, declare that after the type: template <> "
+        "inline constexpr std::string_view quern::kChangesOf<TheType> = \"appended\". Otherwise "
+        "keep the former type, and add a field",
+        kMigrate));
+  }
   const std::string other = FieldText(to_, pair.to, route.conflict);
   if (route.number == 0) {
     const Layout::Node& written = from_.nodes[pair.from];

@@ -31,6 +31,7 @@ class Translation {
     // A field of the reader that it may be, but cannot be read as. 0 if there is none.
     uint32_t conflict = 0;
     bool is_declared = false;         // the reader says that it has removed the field
+    bool may_have_moved = false;      // then `conflict` is not 0
     const EnumMap* values = nullptr;  // null unless the field is an enum whose names differ
   };
   // A node of the writer, and the node of the reader that reads its values.
