@@ -270,6 +270,32 @@ TEST(FormerNamesTest, AReplacementThatNoEarlierQuernHasRunIsRefused) {
   }
 }
 
+struct Purse {
+  int64_t cents = 0;
+};
+struct PurseWithPoints {
+  int64_t points = 0;
+  int64_t cents = 0;
+};
+
+TEST(FormerNamesTest, AStateWithoutALayoutIsReadByTheNamesOfTheFirstRelease) {
+  KindDescription kind = OfEarlierQuern<Purse>();
+  internal::KindRelease later = ReleaseWith<PurseWithPoints>();
+  for (int i = 0; i < 20; ++i) {  // the description forgets the first release
+    later.unique = {std::to_string(i)};
+    kind.Add(later, WallTime());
+  }
+  std::string bytes;
+  Codec<Purse>::Encode({5000}, &bytes);
+
+  EXPECT_EQ(kind.RestateValue(later, &internal::MessageSchema<PurseWithPoints>(),
+                              later.schema_version, bytes),
+            Status());
+
+  const PurseWithPoints read = Read<PurseWithPoints>(bytes).value();
+  EXPECT_EQ(std::tuple(read.points, read.cents), std::tuple(0, 5000));
+}
+
 struct WithStage {
   v1::Stage stage = {};
 };

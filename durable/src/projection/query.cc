@@ -70,6 +70,7 @@ Status PassRow(const JsonRow& row, const std::vector<internal::KindDescription>&
   if (record->events.replay != 0) return absl::OkStatus();
   for (const internal::KindDescription& kind : kinds) {
     const auto* schema = record->value.version < reader.migrates_below ? nullptr : reader.schema;
+    kind.AddFirstLayout(record->value.version, schema == nullptr, record->value.bytes);
     if (Status same = kind.Restate("", schema, record->value.bytes); !same.ok()) return same;
   }
   return add(row.place.key, record->value.version, record->value.bytes, keeps);

@@ -133,6 +133,13 @@ void KindDescription::Add(const KindRelease& release, WallTime now) {
   for (const auto& [type, layout] : LayoutsIn(release)) {
     if (HasFarEnumerators(layout)) first_far_layouts.emplace(type, layout);
   }
+  // A release without a layout, as with protobuf, writes values that only its successor can name.
+  const auto note_first = [this](const KindRelease& one) {
+    first_layouts.try_emplace(one.schema_version, one.layout);
+    if (one.layout.empty()) first_layouts.erase(one.schema_version);
+  };
+  if (first_layouts.empty()) std::ranges::for_each(releases, note_first);
+  note_first(release);
   const uint64_t id = release.Id();
   const bool is_new = std::ranges::count(releases, id, &KindRelease::Id) == 0;
   const auto last = std::ranges::find(releases, last_started, &KindRelease::Id);
@@ -153,8 +160,25 @@ void KindDescription::Add(const KindRelease& release, WallTime now) {
   Announce(release.json_form());
 }
 
+std::string_view KindDescription::FirstLayoutOf(uint32_t version) const {
+  const auto first = first_layouts.lower_bound(version);
+  return first == first_layouts.end() ? std::string_view() : first->second;
+}
+
+// A migration knows the format of its bytes, which need not be that of a later struct.
+void KindDescription::AddFirstLayout(uint32_t version, bool is_migrated, std::string& bytes) const {
+  const auto sort = sorts.find(version);
+  if (is_migrated && (sort == sorts.end() || sort->second != ValueSort::kStruct)) return;
+  const DescribedValue stored = SplitLayout(bytes);
+  const std::string_view first = FirstLayoutOf(version);
+  if (stored.layout.empty() && !stored.value.empty() && !first.empty())
+    bytes = JoinLayout({.layout = first, .value = stored.value});
+}
+
 Status KindDescription::RestateValue(const KindRelease& reader, const Schema* schema,
                                      uint32_t version, std::string& bytes) const {
+  const bool is_migrated = reader.migrates && version < reader.schema_version;
+  if (schema != nullptr || is_migrated) AddFirstLayout(version, is_migrated, bytes);
   if (version < reader.schema_version) {
     if (reader.migrates) return Restate("", nullptr, bytes);
     const auto known = sorts.find(version);

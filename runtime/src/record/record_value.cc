@@ -65,7 +65,8 @@ Status RecordValue::Check() const {
 
 Status RecordValue::Decode(const StoredValue& stored) {
   const RecordHost& host = *record_.host();
-  const bool restates = stored.version < version_ || host.description().restates();
+  const bool restates = stored.version < version_ || host.description().restates() ||
+                        (!stored.bytes.starts_with(kLayoutTag) && type().schema != nullptr);
   const bool has_senders = record_.image().part(kSendersPart).count != 0;
   if (!restates && !has_senders) return typed_.DecodeValue(stored.version, stored.bytes);
   StatusOr<std::string> whole = has_senders ? record_.parts().senders().WholeValue() : stored.bytes;
@@ -245,7 +246,10 @@ std::string RecordValue::MissingLayout(const StoredValue& stored) const {
   if (schema == nullptr || schema->count == 0) return "";
   const OwnLayout& own = OwnLayout::Of(*schema);
   const std::string_view layout = SplitLayout(stored.bytes).layout;
-  if (layout.empty()) return std::string(own.bytes());
+  if (layout.empty()) {
+    const std::string_view first = record_.host()->description().FirstLayoutOf(stored.version);
+    return std::string(first.empty() ? own.bytes() : first);
+  }
   if (layout == own.bytes()) return "";
   // The names that the description has are older than those of this program.
   std::string restated = stored.bytes;

@@ -92,7 +92,11 @@ struct KindDescription {
   // or empty. `schema` is the reader's, and may be null.
   //   DATA_LOSS  The reader cannot translate them, or they have an enumerator that a release has removed.
   Status Restate(const std::string& type, const Schema* schema, std::string& bytes) const;
-  // Does the same for the value of a state.
+  // Returns the layout that has first read a value which has none, or "" if that is unknown.
+  std::string_view FirstLayoutOf(uint32_t version) const;
+  // Puts that layout in front of such a value. `is_migrated` is true if a migration will get the bytes.
+  void AddFirstLayout(uint32_t version, bool is_migrated, std::string& bytes) const;
+  // Applies that and Restate() to the value of a state.
   //   DATA_LOSS  `reader` would also misread a bare value of that schema version.
   Status RestateValue(const KindRelease& reader, const Schema* schema, uint32_t version,
                       std::string& bytes) const;
@@ -125,6 +129,8 @@ struct KindDescription {
   std::map<std::string, std::string> first_far_layouts = {};
   std::map<std::string, std::string> messages =
       {};  // of the last started program, from MessageLayoutsOf()
+  // By schema version: the layout of the first release whose value is a struct.
+  std::map<uint32_t, std::string> first_layouts = {};
 };
 
 // Returns true if the JSON of both layouts means the same at this path, such as {"address", "city"}. A layout that
