@@ -1,4 +1,4 @@
-// The extreme values of each type, in queries, indexes and unique fields.
+// The extreme values of each type, in queries, indexes, unique fields and messages.
 
 #include <algorithm>
 #include <cmath>
@@ -9,6 +9,7 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "quern/testing/test_cluster.h"
 #include "releases.h"
 
 namespace quern::history_test::extremes {
@@ -241,6 +242,33 @@ TEST_P(ExtremesTest, AFieldWithALongValueBecomesUnique) {
 
   EXPECT_THAT(Put("a", Sample{.text = "ann"}), IsOk());
   EXPECT_THAT(Put("b", Sample{.text = Noise(4000)}), StatusIs(Code::kAlreadyExists));
+}
+
+enum class Fault : int32_t { kNone = 0, kHidden = 123'457 };
+struct Report {
+  Fault sent = {};
+  bool wants_hidden = false;
+};
+struct DeskApi : Protocol<Report(Report)> {
+  static constexpr std::string_view kKind = "desk";
+};
+struct Desk : Grain<DeskApi> {
+  Report On(const Report& m) { return {m.wants_hidden ? Fault::kHidden : Fault::kNone}; }
+};
+
+TEST(HiddenEnumeratorTest, ItDoesNotTravelByItsNumber) {
+  testing::TestCluster cluster({.nodes = 2, .kinds = {KindOf<Desk>()}});
+  std::string errors;
+
+  for (const int node : {0, 1}) {  // one of them has the grain
+    const auto desk = cluster.system(node).Grain<DeskApi>("a");
+    EXPECT_THAT(desk.Ask(Report{}), IsOk());
+    errors += desk.Ask(Report{.sent = Fault::kHidden}).status().ToString();
+    errors += desk.Ask(Report{.wants_hidden = true}).status().ToString();
+  }
+
+  EXPECT_THAT(errors, HasSubstr("Report has the number 123457"));
+  EXPECT_THAT(errors, HasSubstr("its reply has the number 123457"));
 }
 
 class PostgresIndexesTest : public ReleasesTest {

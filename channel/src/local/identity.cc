@@ -46,6 +46,10 @@ Status Identity::Encode(const void* value, std::string* out) const {
     return Error(kInvalid, "the codec has thrown: " + *thrown);
   }
   if (!encoded) return Error(kInvalid, "the value is nested too deeply");
+  if (type.with_enums != nullptr) {
+    const Status named = internal::CheckEnumValues(*type.with_enums, *out);
+    if (!named.ok()) return Error(kInvalid, absl::StrCat("the value ", named.message()));
+  }
   if (out->size() <= kChannelValueBytesMax) return absl::OkStatus();
   return WithReason(
       Error(kInvalid, absl::StrCat("the value has ", out->size(), " bytes, and at most ",

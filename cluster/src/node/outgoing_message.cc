@@ -22,7 +22,8 @@ namespace {
 
 Status EncodeBody(const RemoteMessage& message, std::string* body) {
   const auto thrown = quern::internal::ThrownBy([&] { message.Encode(body); });
-  return thrown.has_value() ? CodecThrew(message, *thrown) : absl::OkStatus();
+  return thrown.has_value() ? CodecThrew(message, *thrown)
+                            : quern::internal::CheckEnumNames(message, *body);
 }
 
 void EncodeInAdvance(RemoteMessage& message) {

@@ -260,7 +260,10 @@ StatusOr<ReplicatedMapBase> StartMap(MapParts parts, std::string_view name,
 }
 
 Status ReplicatedMapBase::Write(std::string_view key, const Payload& value) {
-  if (!value.valid()) return absl::InvalidArgumentError("the value is nested too deeply");
+  if (!value.valid())
+    return absl::InvalidArgumentError(
+        "the value is nested too deeply, or has an enum that needs kEnumeratorsOf or "
+        "kIsPlainNumber");
   return service_->Write(key, value.bytes());
 }
 

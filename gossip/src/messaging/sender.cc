@@ -62,8 +62,9 @@ StatusOr<Sender::Letter> Sender::Prepare(const Payload& message, const CallOptio
     return absl::InvalidArgumentError("the type of a message needs a name of 1 to 255 bytes");
   }
   if (!message.valid()) {
-    return absl::InvalidArgumentError("cannot send " + message.type() +
-                                      ": it is nested too deeply");
+    return absl::InvalidArgumentError(
+        "cannot send " + message.type() +
+        ": it is nested too deeply, or has an enum that needs kEnumeratorsOf or kIsPlainNumber");
   }
   // Protobuf would encode a letter near 2 GiB as no bytes, which no later check refuses.
   if (message.bytes().size() > INT_MAX / 2) return queues_.CheckSize(message.bytes().size());

@@ -71,6 +71,8 @@ StatusOr<Ref<Api>> SpawnNamed(System& system, std::string_view name,
                               const NamedSpawnOptions& options, IfTaken if_taken) {
   std::string encoded;
   EncodeBytes(arguments, &encoded);
+  if (Status named = CheckEnumsIn<typename Api::Arguments>(encoded); !named.ok())
+    return CannotStore("an argument of the spawn", named);
   CellPtr<Cell> proxy = NamedProxy(system, kWireTable<Api>, name);
   const Status spawned = SpawnUnderName(*proxy, std::move(encoded), options, if_taken);
   if (!spawned.ok()) return spawned;

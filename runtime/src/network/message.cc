@@ -186,6 +186,14 @@ Status internal::CheckNamesakes(const RemoteMessage& message) {
   return IsBareNumber(*extra.wire) && extra.target ? CheckBareNumber(extra) : absl::OkStatus();
 }
 
+Status internal::CheckEnumNames(const RemoteMessage& message, std::string_view body) {
+  const EnvelopeExtra& extra = Extra(message.get());
+  const WireForm& form = extra.wire->message_form;
+  if (!form.may_hide_names || extra.original != nullptr) return absl::OkStatus();
+  const Status named = CheckEnumValues(*form.schema, body);
+  return named.ok() ? named : CannotStore("the message " + std::string(message.type_name()), named);
+}
+
 bool internal::AskerContinues(const RemoteMessage& message) {
   return (message.get()->flags & kAskerContinuesFlag) != 0;
 }

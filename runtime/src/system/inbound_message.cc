@@ -35,13 +35,14 @@ namespace {
 class InboundAsk final : public Completion, public RemoteAsker {
  public:
   InboundAsk(CellServices& services, Envelope* envelope, const InboundType& type,
-             TranslationPtr to_asker, absl::AnyInvocable<void(EncodedReply&)>&& on_reply)
+             TranslationPtr to_asker, ArrivedMessage& message)
       : services_(services),
         envelope_(envelope),
         wire_(type.entry),
         as_json_(type.reply_as_json),
         to_asker_(std::move(to_asker)),
-        on_reply_(std::move(on_reply)),
+        checks_enums_(wire_->reply_form.may_hide_names && !message.layouts.empty()),
+        on_reply_(std::move(message.on_reply)),
         slot_(HasSmallSlot() ? small_slot_.data()
                              : AllocateSmall(wire_->signature->reply_slot_bytes)) {}
   ~InboundAsk() override {
@@ -70,6 +71,7 @@ class InboundAsk final : public Completion, public RemoteAsker {
       reply.status = DescribeException(thrown, "the Codec of the reply");
       reply.body.clear();
     }
+    if (checks_enums_ && reply.status.ok()) CheckEnums(reply);
     if (to_asker_ != nullptr && reply.status.ok()) Translate(reply);
     wire_->signature->destroy_slot(slot_);
     if (Turn* turn = CurrentTurn(); turn != nullptr) turn->cell->FillSender(&reply.sender);
@@ -97,6 +99,15 @@ class InboundAsk final : public Completion, public RemoteAsker {
     return status.ok() ? AppendJsonOfValue(*as_json_, wire_->reply_value(slot_), out) : status;
   }
 
+  [[gnu::noinline]] void CheckEnums(EncodedReply& reply) const {
+    if (as_json_ != nullptr) return;
+    const Status named = CheckEnumValues(*wire_->reply_form.schema, reply.body);
+    if (named.ok()) return;
+    reply.body.clear();
+    reply.status =
+        absl::UnknownError("the handler has run, but its reply " + std::string(named.message()));
+  }
+
   [[gnu::noinline]] void Translate(EncodedReply& reply) const {
     const std::string own = std::exchange(reply.body, {});
     bool dropped = false;
@@ -112,6 +123,7 @@ class InboundAsk final : public Completion, public RemoteAsker {
   const WireEntry* const wire_;
   const JsonShape* const as_json_;
   const TranslationPtr to_asker_;  // null if the asker has the same layout of the reply
+  const bool checks_enums_;        // the asker is a program that reads them by name
   absl::AnyInvocable<void(EncodedReply&)> on_reply_;
   alignas(std::max_align_t) std::array<char, 48> small_slot_;
   void* const slot_;
@@ -180,8 +192,8 @@ StatusOr<RemoteMessage> MakeInbound(SystemCore& core, const InboundType& type,
   if (ask) {
     envelope->ask().deadline = message.deadline;
     envelope->ask().chain = CallChain::FromPaths(message.call_chain);
-    const auto asker = SharedInBlock<InboundAsk>(core, envelope, type, std::move(to_asker),
-                                                 std::move(message.on_reply));
+    const auto asker =
+        SharedInBlock<InboundAsk>(core, envelope, type, std::move(to_asker), message);
     InboundAsk::Begin(asker);
     if (message.asker != nullptr) *message.asker = asker;
   }

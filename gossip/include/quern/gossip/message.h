@@ -58,7 +58,8 @@ class Payload {
   template <typename T>
   static Payload Of(const T& value) {
     Payload payload = Raw(TypeOf<T>(), {});
-    payload.valid_ = ::quern::internal::EncodeBytes(value, &payload.bytes_);
+    payload.valid_ = ::quern::internal::EncodeBytes(value, &payload.bytes_) &&
+                     ::quern::internal::CheckEnumsIn<T>(payload.bytes_).ok();
     return payload;
   }
 
@@ -86,7 +87,8 @@ class Payload {
   }
   const std::string& type() const { return type_; }
   const std::string& bytes() const { return bytes_; }
-  bool valid() const { return valid_; }  // false: the value was nested too deeply
+  // Returns false if the value was nested too deeply, or has an enum whose name is unknown (codec.h).
+  bool valid() const { return valid_; }
 
  private:
   Status CheckType(std::string_view expected) const;

@@ -78,13 +78,15 @@ class ByteStream {
   void Abort(std::string_view reason);
 
   // Writes a message with the name of its type, like Write(). Messages and plain bytes may alternate.
-  //   INVALID_ARGUMENT  The message is too large, or nested too deeply. Nothing was written.
+  //   INVALID_ARGUMENT  The message is too large, or cannot be encoded. Nothing was written.
   template <HasCodec M>
   Status Send(const M& message) {
     std::string body;
-    if (internal::EncodeBytes(message, &body)) return SendEncoded(Codec<M>::kName, std::move(body));
-    return absl::InvalidArgumentError("cannot send " + std::string(Codec<M>::kName) +
-                                      ": it is nested too deeply");
+    const Status encoded = internal::EncodeBytes(message, &body)
+                               ? internal::CheckEnumsIn<M>(body)
+                               : absl::InvalidArgumentError("is nested too deeply");
+    if (encoded.ok()) return SendEncoded(Codec<M>::kName, std::move(body));
+    return internal::CannotStore("cannot send " + std::string(Codec<M>::kName) + ": it", encoded);
   }
 
   // Reads the next message. Returns nothing at the clean end. Waits.

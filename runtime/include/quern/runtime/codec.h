@@ -27,7 +27,7 @@
 //   };
 //
 // An enum or a variant has no members, so it specialises quern::kChangesOf with such a text. An
-// enumerator that is neither small, round nor next to another one cannot be stored until
+// enumerator that is neither small, round nor next to another one cannot be stored or sent until
 // quern::kEnumeratorsOf lists it, or quern::kIsPlainNumber is true for its enum.
 //
 // The name of a message on the wire is that of its type, here shop.Order. Types in an anonymous
@@ -147,6 +147,16 @@ bool EncodeBytes(const T& value, std::string* out) {
     Codec<T>::Encode(value, out);
     return true;
   }
+}
+
+// Fails as CheckEnumValues() does for the bytes of a T.
+template <typename T>
+Status CheckEnumsIn([[maybe_unused]] std::string_view bytes) {
+  if constexpr (IsReadBySchema<T>) {
+    if constexpr (InspectType<T>().may_hide_names)
+      return CheckEnumValues(MessageSchema<T>(), bytes);
+  }
+  return Status();
 }
 
 // Appends the encoded value, for bytes that are kept and must open later. Each part with a Codec of

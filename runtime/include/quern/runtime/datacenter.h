@@ -62,6 +62,8 @@ class Datacenter {
                            const SpawnOptions& options = {}) const {
     std::string encoded;
     internal::EncodeBytes(arguments, &encoded);
+    if (Status named = internal::CheckEnumsIn<typename Api::Arguments>(encoded); !named.ok())
+      return internal::CannotStore("an argument of the spawn", named);
     auto cell = internal::SpawnRemote(core_, where_, name, internal::kWireTable<Api>,
                                       std::move(encoded), options);
     if (!cell.ok()) return cell.status();

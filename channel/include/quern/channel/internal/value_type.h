@@ -34,6 +34,9 @@ struct ValueType {
   bool (*encode)(const void* value, std::string* out) = nullptr;  // false: nested too deeply
   Status (*decode)(std::string_view bytes, void* to) = nullptr;   // constructs only if it succeeds
 
+  // Null unless the encoded values need internal::CheckEnumValues().
+  const internal::Schema* with_enums = nullptr;
+
   // Null for a type that cannot be broadcast.
   void (*copy)(void* to, const void* from) = nullptr;
 };
@@ -109,6 +112,9 @@ constexpr ValueType NamedValueType() {
   ValueType type = LocalValueType<T>();
   if constexpr (CanTravel<T>) {
     type.wire_name = &WireTypeName<T>::Get;
+    if constexpr (internal::IsReadBySchema<T>) {
+      if (internal::InspectType<T>().may_hide_names) type.with_enums = internal::LayoutSchema<T>();
+    }
     type.encode = [](const void* value, std::string* out) {
       return internal::EncodeBytes(*static_cast<const T*>(value), out);
     };

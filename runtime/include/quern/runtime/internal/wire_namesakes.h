@@ -4,6 +4,8 @@
 #ifndef QUERN_RUNTIME_INTERNAL_WIRE_NAMESAKES_H_
 #define QUERN_RUNTIME_INTERNAL_WIRE_NAMESAKES_H_
 
+#include <string_view>
+
 #include "quern/runtime/status.h"
 
 namespace quern {
@@ -15,6 +17,10 @@ namespace quern::internal {
 // Checks that another node would not take the message for a different one.
 //   INVALID_ARGUMENT  It is a bare number, and an earlier message of its protocol has the same name.
 Status CheckNamesakes(const RemoteMessage& message);
+
+// Checks that another node can tell what each enum in the encoded message means.
+//   INVALID_ARGUMENT  A value may have a name that the layout lacks.
+Status CheckEnumNames(const RemoteMessage& message, std::string_view body);
 
 }  // namespace quern::internal
 

@@ -37,6 +37,7 @@ struct WireForm {
   // For a message that carries encoded values, as a Batch does: their layout, if any, and a trial decoding of one.
   const Schema* carried = nullptr;
   Status (*read_carried)(std::string_view bytes) = nullptr;
+  bool may_hide_names = false;  // with has_layout: its bytes need CheckEnumValues()
 };
 
 template <typename T>
@@ -57,7 +58,9 @@ constexpr WireForm WireFormOf() {
     return {std::is_floating_point_v<T> ? Kind::kReal : Kind::kInteger, nullptr, nullptr,
             std::is_unsigned_v<T>};
   } else if constexpr (requires { Codec<T>::kIsDerived; }) {
-    return {Kind::kSchema, &MessageSchema<T>(), nullptr, false, IsReadBySchema<T>};
+    WireForm form{Kind::kSchema, &MessageSchema<T>(), nullptr, false, IsReadBySchema<T>};
+    form.may_hide_names = IsReadBySchema<T> && InspectType<T>().may_hide_names;
+    return form;
   } else if constexpr (requires { Codec<T>::kIsProtobuf; }) {
     return {
         Kind::kProtobuf, nullptr, []() -> std::string_view { return T::descriptor()->full_name(); },
