@@ -153,6 +153,14 @@ TEST(JsonTest, ADayIsTheDateAsItIsWritten) {
     EXPECT_THAT(Refusal(R"({"day": ")" + std::string(text) + "\"}"), HasSubstr("is no date"));
 }
 
+TEST(JsonTest, ATimeIsNotCutToItsUnit) {
+  using namespace std::chrono;
+  EXPECT_THAT(FromJson<seconds>(R"("2.5s")").status().ToString(), HasSubstr("units of 1s"));
+  EXPECT_THAT(FromJson<sys_seconds>(R"("2026-03-04T09:30:00.5Z")").status().ToString(),
+              HasSubstr("units of 1s"));
+  EXPECT_THAT(FromJson<Duration>(ToJson(seconds::max()).value()), IsOkAndHolds(Duration::max()));
+}
+
 struct Street {
   static constexpr std::string_view kQuernRequired = "name, number";
   std::string name;

@@ -208,8 +208,10 @@ struct CoarserWait {
   std::chrono::seconds time{};
 };
 TEST(DerivedCodecTest, UnitsOfTimeMayChange) {
-  EXPECT_EQ(Decoded<CoarserWait>(Encoded(Wait{std::chrono::milliseconds(2999)})).time,
+  EXPECT_EQ(Decoded<CoarserWait>(Encoded(Wait{std::chrono::milliseconds(2000)})).time,
             std::chrono::seconds(2));
+  EXPECT_EQ(Decoded<CoarserWait>(Encoded(Wait{std::chrono::milliseconds::max()})).time,
+            std::chrono::seconds::max());
   EXPECT_EQ(Decoded<Wait>(Encoded(CoarserWait{std::chrono::seconds::max()})).time,
             std::chrono::milliseconds::max());
 }
@@ -241,6 +243,26 @@ TEST(DerivedCodecTest, TheEarliestTimePointsAreExact) {
   const CoarserSeen earliest{decltype(CoarserSeen::at)::min()};
   EXPECT_EQ(Decoded<CoarserSeen>(Encoded(earliest)).at, earliest.at);
   EXPECT_EQ(Decoded<Seen>(Encoded(earliest)).at, WallTime::min());
+}
+
+struct Dated {
+  std::chrono::year_month_day day{};
+};
+TEST(DerivedCodecTest, ATimeThatItsNewTypeCannotHoldIsRefused) {
+  const std::chrono::sys_days far = std::chrono::year(3000) / 1 / 1;
+
+  EXPECT_THAT(Refusal<CoarserWait>(Encoded(Wait{std::chrono::milliseconds(2999)})),
+              HasSubstr("field 1 (time): its type cannot hold the time exactly"));
+  EXPECT_THAT(Refusal<Seen>(Encoded(CoarserSeen{far})), HasSubstr("cannot hold"));
+  EXPECT_THAT(Refusal<Dated>(Encoded(Seen{WallTime(std::chrono::hours(1))})),
+              HasSubstr("cannot hold"));
+}
+
+TEST(DerivedCodecTest, ADateThatDoesNotExistComesBackUnchanged) {
+  using std::chrono::year;
+  for (const auto day : {year(2026) / 2 / 31, year(-5) / 13 / 0, std::chrono::year_month_day()})
+    EXPECT_EQ(Decoded<Dated>(Encoded(Dated{day})).day, day);
+  EXPECT_THAT(Refusal<Seen>(Encoded(Dated{year(2026) / 2 / 31})), HasSubstr("cannot hold"));
 }
 
 struct Narrow {

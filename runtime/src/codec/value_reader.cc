@@ -242,8 +242,8 @@ bool ValueReader::Time(const Schema& schema, WireInput body, void* value) {
       return Fail("the nanoseconds are a second or more");
     }
   }
-  StoreTime(schema, time, value);
-  return true;
+  return StoreTime(schema, time, value) ||
+         Unknown("its type cannot hold the time exactly; keep the finer or wider type");
 }
 
 bool ValueReader::Variant(const Schema& schema, WireInput body, void* value) {

@@ -1,10 +1,13 @@
 #include "codec/wire_time.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cmath>
 #include <cstring>
 #include <limits>
+
+#include <absl/numeric/int128.h>
 
 #include "codec/wire_format.h"
 
@@ -14,6 +17,7 @@ namespace {
 constexpr int64_t kNanos = 1'000'000'000;
 constexpr int64_t kLongest = std::numeric_limits<int64_t>::max();
 constexpr int64_t kShortest = std::numeric_limits<int64_t>::min();
+constexpr int64_t kNoDateInJson = -(int64_t{1} << 60);  // what "0000-00-00" is parsed as
 
 struct Division {
   int64_t quotient;
@@ -53,35 +57,47 @@ void StoreTicks(SchemaKind kind, int64_t ticks, void* to) {
   StoreInteger(kind, ticks > 0 ? most : is_signed ? ~most : 0, to);
 }
 
-// A time before all dates stands for a date that is not ok().
-std::chrono::year_month_day DateAt(int64_t seconds) {
+// A date that is not ok() has its three numbers in a time before all dates. Its nanosecond keeps other
+// types from reading it.
+WireTime TimeOfDate(std::chrono::year_month_day date) {
+  if (date.ok())
+    return {std::chrono::sys_seconds(std::chrono::sys_days(date)).time_since_epoch().count(), 0};
+  const int64_t numbers = int64_t{static_cast<uint16_t>(int{date.year()})} << 16 |
+                          unsigned{date.month()} << 8 | unsigned{date.day()};
+  return {kShortest + numbers, numbers == 0 ? 0 : 1};
+}
+
+std::chrono::year_month_day DateAt(WireTime time) {
   namespace chrono = std::chrono;
+  if (time.nanos == 1 && time.seconds <= kShortest + UINT32_MAX) {
+    const auto numbers = static_cast<uint32_t>(time.seconds - kShortest);
+    return chrono::year(static_cast<int16_t>(numbers >> 16)) / chrono::month(numbers >> 8 & 0xFF) /
+           chrono::day(numbers & 0xFF);
+  }
   const auto day = chrono::floor<chrono::days>(
-      chrono::sys_seconds(chrono::seconds(std::max(seconds, kShortest / 2))));
+      chrono::sys_seconds(chrono::seconds(std::max(time.seconds, kShortest / 2))));
   if (day < chrono::sys_days(chrono::year::min() / 1 / 1)) return {};
   return std::min(day, chrono::sys_days(chrono::year::max() / 12 / 31));
 }
 
-}  // namespace
+absl::int128 NanosOf(WireTime time) { return absl::int128(time.seconds) * kNanos + time.nanos; }
 
-WireTime LoadTime(const Schema& schema, const void* value) {
-  if (schema.is_calendar_date) {
-    const auto& date = *static_cast<const std::chrono::year_month_day*>(value);
-    return {date.ok()
-                ? std::chrono::sys_seconds(std::chrono::sys_days(date)).time_since_epoch().count()
-                : kShortest,
-            0};
-  }
-  const auto ticks = static_cast<int64_t>(LoadInteger(schema.element->kind, value));
-  if (ticks < 0 && schema.element->kind == SchemaKind::kUint64) return {kLongest, 0};
-  if (schema.parts == 1) return {Multiply(ticks, schema.count), 0};
-  const auto [seconds, rest] = Divide(Multiply(ticks, schema.count), schema.parts, schema.kind);
-  return {seconds, static_cast<int32_t>(rest * kNanos / schema.parts)};
+// Returns true for the max() and min() of the standard units, and for the longest duration of JSON.
+bool IsEndOfTime(SchemaKind kind, WireTime time) {
+  constexpr int64_t kLongestInJson = 315'576'000'000;
+  if (time.seconds == kLongest || (time.seconds == kShortest && time.nanos == 0)) return true;
+  if (kind == SchemaKind::kDuration &&
+      (time.seconds == kLongestInJson || time.seconds == -kLongestInJson))
+    return true;
+  return std::ranges::any_of(std::array{1, 1000, 1'000'000}, [&](int tick) {
+    return NanosOf(time) == absl::int128(kLongest) * tick ||
+           NanosOf(time) == absl::int128(kShortest) * tick;
+  });
 }
 
-void StoreTime(const Schema& schema, WireTime time, void* value) {
+void StoreNearest(const Schema& schema, WireTime time, void* value) {
   if (schema.is_calendar_date) {
-    *static_cast<std::chrono::year_month_day*>(value) = DateAt(time.seconds);
+    *static_cast<std::chrono::year_month_day*>(value) = DateAt(time);
     return;
   }
   int64_t ticks = time.seconds;
@@ -102,6 +118,31 @@ void StoreTime(const Schema& schema, WireTime time, void* value) {
   } else {
     StoreTicks(schema.element->kind, ticks, value);
   }
+}
+
+}  // namespace
+
+WireTime LoadTime(const Schema& schema, const void* value) {
+  if (schema.is_calendar_date)
+    return TimeOfDate(*static_cast<const std::chrono::year_month_day*>(value));
+  const auto ticks = static_cast<int64_t>(LoadInteger(schema.element->kind, value));
+  if (ticks < 0 && schema.element->kind == SchemaKind::kUint64) return {kLongest, 0};
+  if (schema.parts == 1) return {Multiply(ticks, schema.count), 0};
+  const auto [seconds, rest] = Divide(Multiply(ticks, schema.count), schema.parts, schema.kind);
+  return {seconds, static_cast<int32_t>(rest * kNanos / schema.parts)};
+}
+
+bool StoreTime(const Schema& schema, WireTime time, void* value) {
+  StoreNearest(schema, time, value);
+  // The usual unit needs no second conversion.
+  if (schema.parts == kNanos && schema.count == 1 && schema.element->kind == SchemaKind::kInt64 &&
+      time.seconds > kShortest / kNanos && time.seconds < kLongest / kNanos)
+    return true;
+  if (NanosOf(LoadTime(schema, value)) == NanosOf(time)) return true;
+  if (schema.is_calendar_date && time.seconds <= kNoDateInJson) return true;
+  if (!IsEndOfTime(schema.kind, time)) return false;
+  StoreNearest(schema, {time.seconds > 0 ? kLongest : kShortest, 0}, value);
+  return true;
 }
 
 double LoadSeconds(const Schema& schema, const void* value) {

@@ -1,6 +1,6 @@
 // Converts durations and time points. In memory they are ticks; on the wire they are seconds and
-// nanoseconds, so that writer and reader may use different units. A value that is out of the type's
-// range becomes its maximum or minimum, so that "never" keeps its meaning.
+// nanoseconds, so that writer and reader may use different units. A type refuses a value that it
+// cannot hold, except the max() or min() of another unit, so that "never" keeps its meaning.
 
 #ifndef QUERN_RUNTIME_SRC_CODEC_WIRE_TIME_H_
 #define QUERN_RUNTIME_SRC_CODEC_WIRE_TIME_H_
@@ -20,7 +20,8 @@ struct WireTime {
 
 // `schema` must be a kDuration or kTimePoint with an integer representation.
 WireTime LoadTime(const Schema& schema, const void* value);
-void StoreTime(const Schema& schema, WireTime time, void* value);
+// Returns false if the type cannot hold the time.
+bool StoreTime(const Schema& schema, WireTime time, void* value);
 
 // `schema` must be a kDuration or kTimePoint with a floating-point representation.
 double LoadSeconds(const Schema& schema, const void* value);

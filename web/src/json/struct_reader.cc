@@ -342,9 +342,9 @@ class StructReader {
       Fixed({number}, absl::ToDoubleSeconds(*span));
       return true;
     }
-    // A duration that is too long becomes the longest of its type, which means "never".
-    if (shape.form == Form::kTime) {
-      const Status fits = CheckTimeFits(*shape.schema, *at);
+    // The longest duration of JSON stands for the longest of each type, which means "never".
+    if (shape.form == Form::kTime || absl::AbsDuration(*span) < absl::Seconds(315'576'000'000)) {
+      const Status fits = CheckTimeFits(*shape.schema, absl::UnixEpoch() + *span);
       if (!fits.ok()) return Fail(node, fits.message());
     }
     // The nanoseconds of a time are never negative; those of a duration have its sign.

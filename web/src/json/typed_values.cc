@@ -112,9 +112,18 @@ Status CheckTimeFits(const internal::Schema& type, absl::Time time) {
   const auto ticks_max = static_cast<int64_t>(std::min<uint64_t>(ticks.max, INT64_MAX));
   const absl::Duration tick = absl::Seconds(int64_t{type.count}) / int64_t{type.parts};
   const absl::Duration span = time - absl::UnixEpoch();
-  if (span >= tick * ticks.min && span <= tick * ticks_max) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      "is beyond the times of its type; one in nanoseconds has 1678 to 2261");
+  if (span < tick * ticks.min || span > tick * ticks_max) {
+    return absl::InvalidArgumentError(
+        type.kind == internal::SchemaKind::kDuration
+            ? "is too long for its type"
+            : "is beyond the times of its type; one in nanoseconds has 1678 to 2261");
+  }
+  // The text of a tick such as 1/60 s is rounded, so the codec judges it.
+  if (type.is_calendar_date || std::nano::den % type.parts != 0 ||
+      absl::Trunc(span, absl::Nanoseconds(1)) % tick == absl::ZeroDuration())
+    return absl::OkStatus();
+  return absl::InvalidArgumentError("is finer than its field, which counts in units of " +
+                                    absl::FormatDuration(tick));
 }
 
 StatusOr<absl::Duration> ParseTypedDuration(std::string_view text) {
