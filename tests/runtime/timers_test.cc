@@ -66,6 +66,7 @@ struct Ticker : Actor<ClockApi> {
     if (m.what == "rate") id_ = EveryAtFixedRate(seconds(1), Tick{});
     if (m.what == "nothing") id_ = Every(Duration::zero(), Tick{});
     if (m.what == "forever") id_ = After(Duration::max(), Tick{});
+    if (m.what == "never") id_ = After(seconds::max(), Tick{});
     if (m.what == "move-only") id_ = After(seconds(1), Once{std::make_unique<int>(7)});
     if (m.what == "pause") return PauseTimer(id_);
     if (m.what == "resume") return ResumeTimer(id_);
@@ -114,6 +115,15 @@ TEST_F(TimersTest, AfterTicksOnceAndThenEnds) {
   EXPECT_EQ(Ticks(), 1);
   EXPECT_TRUE(Timers().empty());
   EXPECT_FALSE(Tell("cancel"));
+}
+
+TEST_F(TimersTest, TheLongestDelayOfACoarseUnitNeverEnds) {
+  ASSERT_TRUE(Tell("never"));
+
+  Advance(seconds(3));
+
+  EXPECT_EQ(Ticks(), 0);
+  EXPECT_EQ(Timers().size(), 1U);
 }
 
 TEST_F(TimersTest, AfterMovesAMessageThatCannotBeCopied) {

@@ -38,7 +38,7 @@ size_t OutboxState::Discard(const GrainId& receiver) {
   return part_ == nullptr ? 0 : part_->Discard(receiver);
 }
 
-void OutboxState::ParkAfter(Duration time) {
+void OutboxState::ParkAfter(AnyDuration time) {
   if (part_ != nullptr) part_->relay().ParkAfter(time);
 }
 

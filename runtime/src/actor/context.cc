@@ -66,7 +66,7 @@ std::string Context::parent_path() const {
 
 void Context::Stop() { turn_->cell->RequestStop(); }
 
-Status Context::Sleep(Duration duration) {
+Status Context::Sleep(AnyDuration duration) {
   const Time due = TimeAfter(turn_->worker->ReadClock(), duration);
   internal::Waiter waiter;
   if (waiter.Wait(due, /*cancellable=*/true) == internal::Waiter::Outcome::kTimedOut) {

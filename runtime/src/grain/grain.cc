@@ -24,7 +24,7 @@ void GrainBase::DeactivateSoon() {
   if (activation_ != nullptr) activation_->EndSoon();
 }
 
-void GrainBase::SetIdleTimeout(Duration timeout) {
+void GrainBase::SetIdleTimeout(AnyDuration timeout) {
   if (activation_ != nullptr) activation_->SetIdleTimeout(timeout);
 }
 

@@ -118,7 +118,7 @@ Status FiberGroup::Wait() {
 
 size_t FiberGroup::running() const { return shared_->turns.size(); }
 
-Status SleepFor(Duration duration) {
+Status SleepFor(AnyDuration duration) {
   internal::Turn* turn = internal::CurrentTurn();
   if (turn == nullptr)
     return absl::FailedPreconditionError("SleepFor() can be called only in a handler");

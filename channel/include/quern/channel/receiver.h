@@ -49,11 +49,11 @@ class Receiver {
   //   OUT_OF_RANGE       The channel is closed and the buffer is empty; see close_reason().
   //   DEADLINE_EXCEEDED  No value has come in time.
   //   CANCELLED          The calling actor was asked to stop.
-  StatusOr<T> Receive(Duration timeout = Duration::max()) const { return Take(timeout, kNever); }
+  StatusOr<T> Receive(AnyDuration timeout = Duration::max()) const { return Take(timeout, kNever); }
   StatusOr<T> Receive(Time deadline) const { return Take(Duration::max(), deadline); }
 
   // Like Receive(), and also returns which send the value came from.
-  StatusOr<Received<T>> ReceiveWithOrigin(Duration timeout = Duration::max()) const {
+  StatusOr<Received<T>> ReceiveWithOrigin(AnyDuration timeout = Duration::max()) const {
     channel::Slot<T> slot;
     Origin origin;
     if (Status status = handle_.Receive(slot.get(), &origin, timeout, kNever); !status.ok()) {

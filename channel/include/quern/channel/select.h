@@ -52,7 +52,7 @@ auto OnSend(const Sender<T>& sender, V&& value, F handler = {}) {
 
 // Is ready `timeout` after the Select has begun.
 template <typename F = channel::DoNothing>
-channel::PlainCase<F> OnTimeout(Duration timeout, F handler = {}) {
+channel::PlainCase<F> OnTimeout(AnyDuration timeout, F handler = {}) {
   return {{.kind = channel::CaseSpec::Kind::kTime, .timeout = timeout}, std::move(handler)};
 }
 

@@ -135,14 +135,14 @@ class Flow {
 
   // Waits by the wall clock, without a fiber or an activation.
   //   CANCELLED  The workflow has got CancelWorkflow.
-  Status Sleep(std::string_view name, Duration duration) {
+  Status Sleep(std::string_view name, AnyDuration duration) {
     return Wait(name, "", duration).status();
   }
 
   // Takes the oldest unread signal of this type, or waits for one as Sleep() does.
   //   DEADLINE_EXCEEDED  None has arrived in time.
   template <typename Signal>
-  StatusOr<Signal> Await(std::string_view name, Duration timeout = Duration::max()) {
+  StatusOr<Signal> Await(std::string_view name, AnyDuration timeout = Duration::max()) {
     return Read<StatusOr<Signal>>(name, Wait(name, Codec<Signal>::kName, timeout));
   }
 

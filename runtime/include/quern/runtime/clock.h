@@ -13,10 +13,31 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <ratio>
+#include <type_traits>
 
 namespace quern {
 
 using Duration = std::chrono::nanoseconds;
+
+// A parameter that takes a duration in any whole unit. One beyond the 292 years of a Duration, such as
+// std::chrono::seconds::max(), becomes Duration::max(). The conversion of std::chrono would overflow.
+class AnyDuration : public Duration {
+ public:
+  constexpr AnyDuration() : Duration(0) {}
+  template <typename Rep, typename Period>
+    requires std::is_convertible_v<std::chrono::duration<Rep, Period>, Duration>
+  constexpr AnyDuration(std::chrono::duration<Rep, Period> given)  // NOLINT: as a Duration converts
+      : Duration(Saturated(given.count(), std::ratio_divide<Period, period>::num)) {}
+
+ private:
+  template <typename Rep>
+  static constexpr Duration Saturated(Rep ticks, rep nanos_per_tick) {
+    rep nanos = 0;
+    if (!__builtin_mul_overflow(ticks, nanos_per_tick, &nanos)) return Duration(nanos);
+    return ticks > 0 ? max() : min();
+  }
+};
 
 // Tag of the monotonic time line. It has no now(), so that nothing reads the time without a Clock.
 struct MonotonicTag {

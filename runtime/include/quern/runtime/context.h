@@ -234,7 +234,7 @@ class Context : public Spawner<Context> {
   // Waits for `duration` of the system's clock. Suspends.
   //   CANCELLED           The actor is being stopped.
   //   RESOURCE_EXHAUSTED  Too many handlers wait on this worker already.
-  Status Sleep(Duration duration);
+  Status Sleep(AnyDuration duration);
 
   Clock& clock() const;
   // Returns a logger that adds the path of this actor and the id of its trace to each line.

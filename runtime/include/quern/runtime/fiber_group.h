@@ -57,7 +57,7 @@ class FiberGroup {
 //   CANCELLED            The actor has been asked to stop.
 //   RESOURCE_EXHAUSTED   Too many handlers wait on this worker already.
 //   FAILED_PRECONDITION  Called elsewhere; returns at once.
-Status SleepFor(Duration duration);
+Status SleepFor(AnyDuration duration);
 
 }  // namespace quern
 

@@ -174,7 +174,7 @@ class GrainBase {
 
   // Replaces the kind's idle_timeout for this activation, counted from now. kNeverIdle: it stays;
   // zero or less: like DeactivateSoon(). Never suspends.
-  void SetIdleTimeout(Duration timeout);
+  void SetIdleTimeout(AnyDuration timeout);
 
   // Keeps this activation from ending for idleness.
   void StayActive() { SetIdleTimeout(kNeverIdle); }

@@ -118,7 +118,7 @@ class Ref {
   // contain a Ref to the Api that it belongs to.
   template <typename M, typename A = Api>
     requires Accepts<A, M>
-  auto Ask(M&& message, Duration timeout = internal::kDefaultTimeout) const
+  auto Ask(M&& message, AnyDuration timeout = internal::kDefaultTimeout) const
       -> internal::ReplySlot<ReplyOf<A, M>> {
     return Ask<M, A>(std::forward<M>(message), AskOptions{.timeout = timeout});
   }
@@ -137,16 +137,16 @@ class Ref {
   template <typename M>
     requires(!Accepts<Api, M>)
   internal::this_message_is_not_in_the_Api_of_this_Ref Ask(M&& message,
-                                                           Duration = {}) const = delete;
+                                                           AnyDuration = {}) const = delete;
   template <typename M, typename A = Api>
     requires Accepts<A, M> && internal::kCannotTravel<A, M>
-  typename internal::TravelMistake<A, M>::Type Ask(M&& message, Duration = {}) const = delete;
+  typename internal::TravelMistake<A, M>::Type Ask(M&& message, AnyDuration = {}) const = delete;
 
   // Sends the message and returns at once; the reply is awaited later (ask.h). An ask that could
   // not be sent is answered already, with the codes of Ask(). Thread-safe. Never suspends.
   template <typename M, typename A = Api>
     requires Accepts<A, M>
-  auto AskAsync(M&& message, Duration timeout = internal::kDefaultTimeout) const
+  auto AskAsync(M&& message, AnyDuration timeout = internal::kDefaultTimeout) const
       -> Pending<ReplyOf<A, M>> {
     return AskAsync<M, A>(std::forward<M>(message), AskOptions{.timeout = timeout});
   }
@@ -159,7 +159,7 @@ class Ref {
   template <typename M>
     requires(!Accepts<Api, M>)
   internal::this_message_is_not_in_the_Api_of_this_Ref AskAsync(M&& message,
-                                                                Duration = {}) const = delete;
+                                                                AnyDuration = {}) const = delete;
 
   // Asks the actor to stop and returns at once. Its waiting asks return CANCELLED, the running
   // handler ends, and queued messages become dead letters. No effect on a grain. Thread-safe. If

@@ -136,7 +136,7 @@ class TimerCalls {
   // timer, because the actor is stopping or the caller is not its handler. The same holds for the
   // other functions.
   template <typename M>
-  TimerId After(Duration delay, M&& message) {
+  TimerId After(AnyDuration delay, M&& message) {
     return StartTick<Api>(timer_owner(), TimerKind::kOnce, delay, std::forward<M>(message));
   }
 
@@ -144,14 +144,14 @@ class TimerCalls {
   // is due while the last one is still queued or running is left out; the rhythm stays. Also
   // returns 0 if `period` is not above zero.
   template <typename M>
-  TimerId Every(Duration period, M&& message) {
+  TimerId Every(AnyDuration period, M&& message) {
     MustCopy<std::remove_cvref_t<M>>();
     return StartTick<Api>(timer_owner(), TimerKind::kEvery, period, std::forward<M>(message));
   }
 
   // Like Every(), but the next tick comes `period` after the last one was handled.
   template <typename M>
-  TimerId EveryWithFixedDelay(Duration period, M&& message) {
+  TimerId EveryWithFixedDelay(AnyDuration period, M&& message) {
     MustCopy<std::remove_cvref_t<M>>();
     return StartTick<Api>(timer_owner(), TimerKind::kFixedDelay, period, std::forward<M>(message));
   }
@@ -160,7 +160,7 @@ class TimerCalls {
   // one and behind the other messages, so that as many ticks are handled as periods have passed.
   // Ticks beyond kTimerCatchUpMax at once are left out.
   template <typename M>
-  TimerId EveryAtFixedRate(Duration period, M&& message) {
+  TimerId EveryAtFixedRate(AnyDuration period, M&& message) {
     MustCopy<std::remove_cvref_t<M>>();
     return StartTick<Api>(timer_owner(), TimerKind::kFixedRate, period, std::forward<M>(message));
   }

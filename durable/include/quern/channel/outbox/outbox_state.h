@@ -56,7 +56,7 @@ class OutboxState {
   void Stage(const internal::Cell* receiver, std::string type, std::string bytes,
              const Status& encoded);
   size_t Discard(const GrainId& receiver);
-  void ParkAfter(Duration time);
+  void ParkAfter(AnyDuration time);
   OutboxStats stats() const;
 
  private:

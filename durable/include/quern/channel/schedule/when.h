@@ -34,28 +34,24 @@ struct Timing {
 class When {
  public:
   // Return a single tick. A time that has passed, or a delay of zero or less, is due at once.
-  static When After(Duration delay) {
+  static When After(AnyDuration delay) {
     return When({.kind = Timing::kAfter, .span = delay.count()});
   }
   static When At(WallTime time) {
     return When({.kind = Timing::kAt, .time = time.time_since_epoch().count()});
   }
-  // These keep far times in coarser units from overflowing into the past, so that they are refused.
-  template <std::integral Rep, typename Period>
-  static When After(std::chrono::duration<Rep, Period> delay) {
-    return After(Saturated(delay));
-  }
+  // Keeps a far time in a coarser unit from overflowing into the past, so that it is refused.
   template <std::integral Rep, typename Period>
   static When At(std::chrono::sys_time<std::chrono::duration<Rep, Period>> time) {
-    return At(WallTime(Saturated(time.time_since_epoch())));
+    return At(WallTime(Duration(AnyDuration(time.time_since_epoch()))));
   }
 
   // Returns a fixed rhythm. The first tick is due one period after the schedule was set.
-  static When Every(Duration period) {
+  static When Every(AnyDuration period) {
     return When({.kind = Timing::kEvery, .span = period.count()});
   }
   // Returns the rhythm that begins at `first`. If that has passed, its latest tick is due at once.
-  static When Every(Duration period, WallTime first) {
+  static When Every(AnyDuration period, WallTime first) {
     return When({.kind = Timing::kEveryFrom,
                  .span = period.count(),
                  .time = first.time_since_epoch().count()});
@@ -78,13 +74,6 @@ class When {
   const schedule::Timing& timing() const { return timing_; }
 
  private:
-  template <typename Span>
-  static Duration Saturated(Span span) {
-    const std::chrono::duration<double> wide = span;
-    if (wide >= Duration::max()) return Duration::max();
-    return wide <= Duration::min() ? Duration::min() : Duration(span);
-  }
-
   using Timing = schedule::Timing;
 
   Timing timing_;
