@@ -178,6 +178,18 @@ TEST(StateJsonTest, ABareNumberHasTheTypeThatTheKindDescribesForItsVersion) {
   EXPECT_EQ(shown(int64_t{5000}, 3), "\"iBMAAAAAAAA=\"");
 }
 
+TEST(StateJsonTest, ANumberInAMapHasTheTypeThatTheKindDescribes) {
+  internal::RecordContent content;
+  content.parts["map.stock"] = {.count = 1, .recent = {{"tea", {StoredBytes(int64_t{5000})}}}};
+  const StoredState record{
+      .id = {"crate", "a"}, .exists = true, .snapshot = internal::EncodeRecord(content)};
+
+  const auto shown =
+      ShowState(record, false, {.map_sorts = {{"stock", internal::ValueSort::kInteger}}});
+
+  EXPECT_THAT(shown.value().notes(), ::testing::Contains("  \"tea\": 5000"));
+}
+
 TEST(StateJsonTest, ALayoutOfANewerVersionIsNamedAsTheReason) {
   std::string bytes = StoredBytes(depot::Label{"a"});
   bytes[static_cast<size_t>(internal::SplitLayout(bytes).layout.data() - bytes.data())] = 2;

@@ -296,6 +296,15 @@ TEST(FormerNamesTest, AStateWithoutALayoutIsReadByTheNamesOfTheFirstRelease) {
   EXPECT_EQ(std::tuple(read.points, read.cents), std::tuple(0, 5000));
 }
 
+TEST(FormerNamesTest, AMapOfIntegersIsNotReadAsOneOfDoubles) {
+  KindDescription kind;
+  kind.Add({.maps = {{"stock", internal::ValueSort::kInteger}}}, WallTime());
+
+  EXPECT_THAT(kind.Admits({.maps = {{"stock", internal::ValueSort::kReal}}}).ToString(),
+              HasSubstr("StoredMap \"stock\" was written as an integer"));
+  EXPECT_EQ(kind.Admits({.maps = {{"weights", internal::ValueSort::kReal}}}), Status());
+}
+
 struct WithStage {
   v1::Stage stage = {};
 };

@@ -148,7 +148,8 @@ void ShowValue(const std::string& bytes, bool as_http, v1::StateResponse& shown)
 }
 
 // Adds the size and some entries of a map that the catalog has given whole.
-void ShowEntries(const internal::StoredPart& map, bool as_http, v1::StateResponse& shown) {
+void ShowEntries(const internal::StoredPart& map, internal::ValueSort sort, bool as_http,
+                 v1::StateResponse& shown) {
   constexpr size_t kShownEntriesMax = 20;
   constexpr size_t kShownEntryBytesMax = 1024;
   size_t count = 0;
@@ -161,7 +162,7 @@ void ShowEntries(const internal::StoredPart& map, bool as_http, v1::StateRespons
     value.set_value_json(absl::StrCat(row.data->size(), " bytes"));
     if (row.data->size() <= kShownEntryBytesMax) {
       value.Clear();
-      ShowValue(*row.data, as_http, value);
+      if (!ShowNumber(*row.data, sort, value)) ShowValue(*row.data, as_http, value);
     }
     const std::string text =
         IsReadableText(key) ? absl::Utf8SafeCHexEscape(key) : absl::CHexEscape(key);
@@ -190,8 +191,10 @@ StatusOr<v1::StateResponse> ShowState(const StoredState& stored, bool as_http,
   ShowParts(*record, shown);
   for (const auto& [name, part] : record->parts) {
     ShowRows(name, part, shown);
-    if (name.starts_with(internal::kMapPartPrefix) && !part.has_rows)
-      ShowEntries(part, as_http, shown);
+    if (!name.starts_with(internal::kMapPartPrefix) || part.has_rows) continue;
+    const auto sort = kind.map_sorts.find(name.substr(internal::kMapPartPrefix.size()));
+    ShowEntries(part, sort == kind.map_sorts.end() ? internal::ValueSort::kOwnCodec : sort->second,
+                as_http, shown);
   }
   const internal::StoredValue& value = record->value;
   if (!value.exists) {

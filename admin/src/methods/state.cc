@@ -51,13 +51,14 @@ class StateReader {
     return lookup.Find(id_);
   }
 
-  // Returns the description of the grain's kind, from the first store that knows this schema version.
+  // Returns the description of the grain's kind, from the first store that knows this schema version, or any for 0.
   StatusOr<internal::KindDescription> Describe(uint32_t version) const {
     const GrainId id = internal::DescriptionId(id_.kind);
     const auto& stores = node_.system.Service<cluster::internal::StoredGrains>();
     if (!IsInNodesStores()) return DescriptionIn(ReadProgramsStore(id));
     auto own = DescriptionIn(stores.FindOwn(id, Left()));
-    if (!own.ok() || own->sorts.contains(version) || !stores.has_global()) return own;
+    if (!own.ok() || !stores.has_global()) return own;
+    if (version == 0 ? !own->sorts.empty() : own->sorts.contains(version)) return own;
     return DescriptionIn(stores.FindGlobal(id, Left()));
   }
 
@@ -132,7 +133,7 @@ Status ReadState(const Call& call, const v1::StateRequest& request, v1::StateRes
                                                  ": ", stored.status().message())};
   }
   StatusOr<v1::StateResponse> shown = ShowState(*stored, request.as_http());
-  if (shown.ok() && shown->form() != "fields" && shown->bytes() == sizeof(int64_t)) {
+  if (shown.ok() && shown->notes_size() != 0) {  // a bare number, also in a map, has a note
     const StatusOr<internal::KindDescription> kind = reader.Describe(shown->schema_version());
     if (kind.ok()) shown = ShowState(*stored, request.as_http(), *kind);
   }

@@ -34,9 +34,12 @@ const char* SortText(ValueSort sort) {
 }
 
 // A Codec of the program's own is responsible for all bytes.
+bool CanReadSort(ValueSort written, ValueSort read) {
+  return written == read || written == ValueSort::kOwnCodec || read == ValueSort::kOwnCodec;
+}
+
 Status CheckSorts(ValueSort written, ValueSort read) {
-  if (written == read || written == ValueSort::kOwnCodec || read == ValueSort::kOwnCodec)
-    return absl::OkStatus();
+  if (CanReadSort(written, read)) return absl::OkStatus();
   const std::string why =
       absl::StrCat("it was written as ", SortText(written), ", and the State of this program is ",
                    SortText(read),
@@ -104,8 +107,10 @@ std::map<std::string, std::string> MessageLayoutsOf(const WireTable* wire) {
 uint64_t JsonForm::Id() const { return HashOfText(absl::StrCat(schema_version, " ", layout)); }
 
 uint64_t KindRelease::Id() const {
+  KindRelease own = *this;
+  own.maps.clear();
   std::string bytes;
-  DerivedCodec<KindRelease>::Encode(*this, &bytes);
+  DerivedCodec<KindRelease>::Encode(own, &bytes);
   return HashOfText(bytes);
 }
 
@@ -123,6 +128,15 @@ void ProjectionVersions::Add(const std::vector<std::string>& listed,
 }
 
 Status KindDescription::Admits(const KindRelease& release) const {
+  for (const auto& [name, read] : release.maps) {
+    const auto written = map_sorts.find(name);
+    if (written == map_sorts.end() || CanReadSort(written->second, read)) continue;
+    const std::string why =
+        absl::StrCat("each value of its StoredMap \"", name, "\" was written as ",
+                     SortText(written->second), ", and is ", SortText(read),
+                     " in this program. Keep its type, and add a map with another name");
+    return WithCause(absl::DataLossError(why), ErrorCause::kUnknownValue);
+  }
   const auto known = sorts.find(release.schema_version);
   return known == sorts.end() ? absl::OkStatus() : CheckSorts(known->second, release.sort);
 }
@@ -157,6 +171,10 @@ void KindDescription::Add(const KindRelease& release, WallTime now) {
   last_started = id;
   ValueSort& sort = sorts.try_emplace(release.schema_version, release.sort).first->second;
   if (sort != release.sort) sort = ValueSort::kOwnCodec;
+  for (const auto& [name, own] : release.maps) {
+    ValueSort& known = map_sorts.try_emplace(name, own).first->second;
+    if (known != own) known = ValueSort::kOwnCodec;
+  }
   Announce(release.json_form());
 }
 

@@ -12,6 +12,7 @@
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/json_field.h"
 #include "quern/runtime/internal/json_writer.h"
+#include "quern/runtime/internal/map_part.h"
 #include "record/record.h"
 
 namespace quern::internal {
@@ -27,23 +28,30 @@ uint64_t DigestOfMarkRows(const std::vector<MarkField>& fields) {
   return digest;
 }
 
+ValueSort SortOfKind(SchemaKind kind) {
+  return kind == SchemaKind::kMessage  ? ValueSort::kStruct
+         : kind == SchemaKind::kInt64  ? ValueSort::kInteger
+         : kind == SchemaKind::kDouble ? ValueSort::kReal
+         : kind == SchemaKind::kString ? ValueSort::kString
+                                       : ValueSort::kOwnCodec;
+}
+
 }  // namespace
 
 KindRelease RecordValue::Describe(const GrainOptions& options) const {
   const ValueType own = type();
-  const ValueSort sort = own.kind == SchemaKind::kMessage  ? ValueSort::kStruct
-                         : own.kind == SchemaKind::kInt64  ? ValueSort::kInteger
-                         : own.kind == SchemaKind::kDouble ? ValueSort::kReal
-                         : own.kind == SchemaKind::kString ? ValueSort::kString
-                                                           : ValueSort::kOwnCodec;
   KindRelease release{.schema_version = version_,
-                      .sort = sort,
+                      .sort = SortOfKind(own.kind),
                       .layout = LayoutBytesOf(own.schema),
                       .migrates = own.migration != nullptr,
                       .is_journal = own.is_journal,
                       .keeps_json = options.keep_json && own.schema != nullptr,
                       .indexes = options.indexes,
                       .unique = options.unique};
+  for (const RecordPart* part : record_.parts().all()) {
+    if (const auto* const map = dynamic_cast<const MapPart*>(part))
+      release.maps[map->name().substr(kMapPartPrefix.size())] = SortOfKind(map->value_kind());
+  }
   if (!options.keep_events) return release;
   for (const HistoryEventType& event : record_.parts().events().types())
     release.events.emplace(event.name(), LayoutBytesOf(event.schema));

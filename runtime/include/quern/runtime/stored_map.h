@@ -211,6 +211,8 @@ class StoredMap final : private internal::MapPart {
     }
   }
 
+  internal::SchemaKind value_kind() const override { return internal::ValueTypeOf<V>().kind; }
+
   Status LoadEntry(const std::string& text, std::string_view value) override {
     K key{};
     if constexpr (kHasTextKeys) {

@@ -51,6 +51,8 @@ struct KindRelease {
   bool keeps_json = false;
   std::vector<std::vector<std::string>> indexes = {};
   std::vector<std::string> unique = {};
+  // The values of each StoredMap, by its name. The id leaves them out, because an earlier Quern drops them.
+  std::map<std::string, ValueSort> maps = {};
 };
 
 // The pass that brings all JSON of a kind to one form.
@@ -78,7 +80,7 @@ struct KindDescription {
   // By the name of a struct, with a colon for the enums of its fields: each former name and its new one.
   using Renames = std::map<std::string, std::set<std::pair<std::string, std::string>>>;
 
-  // Returns DATA_LOSS if the release would misread values of its own schema version.
+  // Returns DATA_LOSS if the release would misread values of its own schema version, or of a map.
   Status Admits(const KindRelease& release) const;
   // Notes that a process begins to use a release that is admitted.
   void Add(const KindRelease& release, WallTime now);
@@ -131,6 +133,7 @@ struct KindDescription {
       {};  // of the last started program, from MessageLayoutsOf()
   // By schema version: the layout of the first release whose value is a struct.
   std::map<uint32_t, std::string> first_layouts = {};
+  std::map<std::string, ValueSort> map_sorts = {};  // by the name of a StoredMap
 };
 
 // Returns true if the JSON of both layouts means the same at this path, such as {"address", "city"}. A layout that

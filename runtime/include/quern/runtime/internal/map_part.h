@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "quern/runtime/internal/record_part.h"
+#include "quern/runtime/internal/schema.h"
 
 namespace quern::internal {
 
@@ -24,6 +25,9 @@ class MapPart : public RecordPart {
   virtual bool FindChangedLoans() = 0;
   // Returns the size of the member that begins with this object.
   virtual size_t MemberBytes() const = 0;
+
+  // Returns ValueType::kind of the values.
+  virtual SchemaKind value_kind() const = 0;
 
  protected:
   struct ChangedEntry {
