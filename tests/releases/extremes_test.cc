@@ -106,7 +106,7 @@ std::vector<Field> Fields() {
       FieldOf<WallTime>(
           "time", &Sample::time,
           {WallTime::min(), WallTime(-1ns), WallTime(), WallTime(1ns), WallTime::max()}),
-      // Stored JSON has one text for several values of these three, so they give no order.
+      // Stored JSON has one text for several values of these three, so they are not unique.
       FieldOf<sys_days>("day", &Sample::day,
                         {sys_days::min(), year(0) / 12 / 31, year(1) / 1 / 1, year(1600) / 1 / 1,
                          year(2300) / 1 / 1, last, year(10000) / 1 / 1, sys_days::max()}),
@@ -115,9 +115,10 @@ std::vector<Field> Fields() {
                             last + 86398s, last + 86399s, last + 86400s, sys_seconds::max()}),
       FieldOf<std::string>(
           "bytes", &Sample::bytes,
-          {"a", std::string("a\0", 2), std::string("a\0b", 3), "a\xFF", "a\xFE", "a\xEF\xBF\xBD"})};
+          {"a", std::string("a\0", 2), std::string("a\0b", 3), "a\xFF", "a\xFE", "a\xEF\xBF\xBD",
+           "ab", "a\x80", "a\xC3\xA9", "a\xF0\x9F\x98\x80", "b", std::string(1, 0)})};
 }
-constexpr size_t kOrderedFields = 6;
+constexpr size_t kUniqueFields = 6;
 
 bool Holds(Is is, std::partial_ordering order) {
   const bool results[] = {std::is_eq(order),   std::is_neq(order), std::is_lt(order),
@@ -148,12 +149,12 @@ class ExtremesTest : public ReleasesTest {
       for (size_t tests = random_() % 3; tests > 0; --tests) {
         const Field& field = fields_[random_() % fields_.size()];
         const Sample like = RandomSample();
-        const auto is = static_cast<Is>(random_() % (field.name == "bytes" ? 2 : 6));
+        const auto is = static_cast<Is>(random_() % 6);
         query.where.push_back({field.name, is, field.value(like)});
         std::erase_if(rows, [&](auto& row) { return !Holds(is, field.compare(row.second, like)); });
         absl::StrAppend(&what, field.name, " ", static_cast<int>(is), ", ");
       }
-      if (const size_t by = random_() % (kOrderedFields + 2); by < kOrderedFields) {
+      if (const size_t by = random_() % (fields_.size() + 2); by < fields_.size()) {
         query.order_by = fields_[by].name;
         std::ranges::stable_sort(rows, [&](auto& a, auto& b) {
           return std::is_lt(fields_[by].compare(a.second, b.second));
@@ -202,7 +203,7 @@ TEST_P(ExtremesTest, NumbersOfDifferentTypesCompareByTheirValues) {
 }
 
 TEST_P(ExtremesTest, AUniqueFieldRefusesExactlyTheEqualValues) {
-  for (size_t f = 0; f < kOrderedFields; ++f) {
+  for (size_t f = 0; f < kUniqueFields; ++f) {
     const Field& field = fields_[f];
     const std::string kind = "by-" + field.name;
     Release<Holder<Sample>>({.kind = kind, .keep_json = true, .unique = {field.name}});

@@ -6,6 +6,7 @@ list(
   src/projection/cursor.cc
   src/projection/history_calls.cc
   src/projection/json_check.cc
+  src/projection/page_search.cc
   src/projection/projection.cc
   src/projection/projector.cc
   src/projection/query.cc

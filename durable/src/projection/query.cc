@@ -6,6 +6,7 @@
 #include "delivery/retry.h"
 #include "projection/history_calls.h"
 #include "projection/json_check.h"
+#include "projection/page_search.h"
 #include "projection/query_plan.h"
 #include "quern/runtime/internal/await_answer.h"
 #include "quern/runtime/internal/foreign_stores.h"
@@ -76,47 +77,18 @@ Status PassRow(const JsonRow& row, const std::vector<internal::KindDescription>&
   return add(row.place.key, record->value.version, record->value.bytes, keeps);
 }
 
-// Decides which of the states that a store has found are the rows of a page.
-class PageFilter {
- public:
-  PageFilter(const QueryPlan& plan, const internal::Schema& schema)
-      : plan_(plan), schema_(schema) {}
+std::vector<std::vector<std::string>> IndexesIn(const internal::KindDescription& kind) {
+  if (kind.releases.empty()) return {};
+  std::vector<std::vector<std::string>> indexes = kind.releases.back().indexes;
+  for (const std::string& field : kind.releases.back().unique) indexes.push_back({field});
+  return indexes;
+}
 
-  bool Keeps(const JsonRow& row, const void* value) {
-    if (plan_.exact_tests.empty()) return true;
-    std::string json;
-    error_.Update(AppendJsonOfValue(internal::JsonShape::Of(schema_), value, &json,
-                                    internal::JsonStyle::kExact));
-    const auto holds = [&](const internal::JsonTest& test) { return test.HoldsFor(json); };
-    if (!std::ranges::all_of(plan_.exact_tests, holds)) return false;
-    has_more_ = rows_ == plan_.query.limit || bytes_ >= internal::kHistoryPageBytes;
-    if (has_more_) return false;
-    ++rows_;
-    bytes_ += row.state.data.size();
-    last_ = row.place;
-    return true;
-  }
-
-  // Returns true once a row has matched that the page has no room for.
-  bool has_more() const { return has_more_; }
-  const internal::JsonPlace& last() const { return last_; }
-  const Status& error() const { return error_; }
-
- private:
-  const QueryPlan& plan_;
-  const internal::Schema& schema_;
-  size_t rows_ = 0;
-  size_t bytes_ = 0;
-  internal::JsonPlace last_;
-  bool has_more_ = false;
-  Status error_;
-};
-
-StatusOr<std::string> FindAndPass(System& system, StatusOr<QueryPlan> plan,
+StatusOr<std::string> FindAndPass(System& system, const StatusOr<QueryPlan>& plan,
                                   const QueryOptions& options, const StateReader& reader,
                                   const AddRow& add) {
   if (!plan.ok()) return plan.status();
-  internal::JsonQuery& query = plan->query;
+  const internal::JsonQuery& query = plan->query;
   const StatusOr<Sources> sources = SourcesOf(system, query.kind, options.state_store);
   if (!sources.ok()) return sources.status();
   if (Status all = options.local ? Status() : CheckSeesAllStores(system, query.kind); !all.ok())
@@ -128,29 +100,36 @@ StatusOr<std::string> FindAndPass(System& system, StatusOr<QueryPlan> plan,
     if (!kind.ok()) return kind.status();
     kinds.push_back(*std::move(kind));
   }
-  PageFilter page(*plan, *reader.schema);
+  const auto pass = [&](const JsonRow& row, const std::function<bool(const void*)>& keeps) {
+    Status passed;
+    internal::DecodeFor(system, [&] { passed = PassRow(row, kinds, reader, add, keeps); });
+    if (passed.ok()) return passed;
+    return absl::DataLossError("the state of " + row.place.key +
+                               " does not parse: " + std::string(passed.message()));
+  };
+  const auto exact_json = [&](const JsonRow& row) -> StatusOr<std::string> {
+    std::string json;
+    Status written;
+    const Status passed = pass(row, [&](const void* value) {
+      written = AppendJsonOfValue(internal::JsonShape::Of(*reader.schema), value, &json,
+                                  internal::JsonStyle::kExact);
+      return false;
+    });
+    written.Update(passed);
+    return written.ok() ? StatusOr<std::string>(std::move(json)) : written;
+  };
   const Time deadline = TimeAfter(system.clock().Now(), options.timeout);
-  do {
-    const StatusOr<JsonRows> found = FindInAll(system, *sources, query, options);
-    if (!found.ok()) return found.status();
-    for (const JsonRow& row : found->rows) {
-      const auto keeps = [&](const void* value) { return page.Keeps(row, value); };
-      Status passed;
-      internal::DecodeFor(system, [&] { passed = PassRow(row, kinds, reader, add, keeps); });
-      passed.Update(page.error());
-      if (!passed.ok()) {
-        return absl::DataLossError("the state of " + row.place.key +
-                                   " does not parse: " + std::string(passed.message()));
-      }
-      if (page.has_more()) return PageToken(query, page.last());
-    }
-    if (!found->has_more) return std::string();
-    if (plan->exact_tests.empty()) return PageToken(query, found->rows.back().place);
-    query.after = found->rows.back().place;
-  } while (system.clock().Now() < deadline);
-  return absl::UnavailableError(
-      "the timeout has passed while it compared states with a time outside the years 1 to 9999, "
-      "or with a text that has zero bytes or U+FFFD or is no UTF-8");
+  const auto find = [&](const internal::JsonQuery& part) -> StatusOr<JsonRows> {
+    if (system.clock().Now() <= deadline) return FindInAll(system, *sources, part, options);
+    return absl::UnavailableError("the timeout has passed before the page was complete");
+  };
+  const StatusOr<JsonRows> page =
+      PageSearch(*plan, {find, exact_json, IndexesIn(kinds.front())}).Run();
+  if (!page.ok()) return page.status();
+  for (const JsonRow& row : page->rows) {
+    if (Status passed = pass(row, [](const void*) { return true; }); !passed.ok()) return passed;
+  }
+  return page->has_more ? PageToken(query, page->rows.back().place) : std::string();
 }
 
 }  // namespace

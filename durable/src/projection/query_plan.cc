@@ -156,7 +156,10 @@ StatusOr<internal::JsonTest> PlanTest(const JsonShape& root, const Condition& co
   const bool is_ambiguous = known->sort == Sort::kTime
                                 ? internal::IsAmbiguousTime(*text)
                                 : known->sort == Sort::kText && internal::IsAmbiguousText(*text);
-  if (!is_ambiguous) return test;
+  if (!is_ambiguous) {
+    if (known->sort == Sort::kText && test.below != test.above) exact_tests.push_back(test);
+    return test;
+  }
   exact_tests.emplace_back(test).value = StyledText(condition.value, internal::JsonStyle::kExact);
   return Widened(std::move(test), known->sort, *text);
 }
@@ -177,11 +180,12 @@ JsonValue NumberInToken(const std::string& text) {
 StatusOr<internal::JsonPlace> ReadPageToken(const internal::JsonQuery& query,
                                             const std::string& token) {
   std::string text;
-  if (absl::WebSafeBase64Unescape(token, &text) && IsStorableText(text)) {
+  if (absl::WebSafeBase64Unescape(token, &text)) {
     const std::vector<std::string> lines = absl::StrSplit(text, absl::MaxSplits('\n', 2));
-    if (lines.size() == 2 && lines[0] == OrderLine(query))
-      return internal::JsonPlace{.key = lines[1]};
-    if (lines.size() == 3 && lines[0] == OrderLine(query) && !query.order.path.empty()) {
+    const bool fits = lines.size() > 1 && lines[0] == OrderLine(query) &&
+                      IsStorableText(query.order.is_unbounded ? lines[1] : text);
+    if (fits && lines.size() == 2) return internal::JsonPlace{.key = lines[1]};
+    if (fits && !query.order.path.empty()) {
       JsonValue value = query.order.is_number ? NumberInToken(lines[2]) : lines[2];
       if (value.has_value()) return internal::JsonPlace{std::move(value), lines[1]};
     }
@@ -189,7 +193,24 @@ StatusOr<internal::JsonPlace> ReadPageToken(const internal::JsonQuery& query,
   return absl::InvalidArgumentError("`page` is not the `next` of a query with this kind and order");
 }
 
+// Returns a place in stored JSON that precedes each exact value after this inexact one, if it knows any.
+std::optional<internal::JsonPlace> StoredPlaceBefore(const QueryPlan& plan,
+                                                     const std::string& value) {
+  if (!plan.orders_times) return std::nullopt;
+  const bool is_late = value >= "9";
+  if (is_late == plan.query.descending) return std::nullopt;
+  return internal::JsonPlace{is_late ? "9999-12-31T23:59:58.999999999Z"
+                                     : "0001-01-01T00:00:01.000000000Z"};
+}
+
 }  // namespace
+
+// JsonStyle::kExact begins a far time with one of these two marks.
+bool QueryPlan::IsInexact(const JsonValue& value) const {
+  if (!value.has_value()) return false;
+  if (orders_times) return internal::IsAmbiguousTime(*value) || value->find_first_of("-~") == 0;
+  return query.order.is_unbounded && (internal::IsAmbiguousText(*value) || !IsStorableText(*value));
+}
 
 std::string PageToken(const internal::JsonQuery& query, const internal::JsonPlace& last) {
   std::string text = absl::StrCat(OrderLine(query), "\n", last.key);
@@ -215,15 +236,19 @@ StatusOr<QueryPlan> PlanQuery(std::string_view kind, const internal::Schema& sch
     if (!test.ok()) return test.status();
     query.tests.push_back(*std::move(test));
   }
+  plan.limit = options.limit;
+  if (!plan.exact_tests.empty()) ++query.limit;  // only a row that passes them proves a next page
   if (!options.order_by.empty()) {
     const StatusOr<KnownField> known = FindOrderedField(root, options.order_by);
     if (!known.ok()) return known.status();
     query.order = known->field;
+    plan.orders_times = known->sort == Sort::kTime;
   }
   if (options.page.empty()) return plan;
   StatusOr<internal::JsonPlace> after = ReadPageToken(query, options.page);
   if (!after.ok()) return after.status();
-  query.after = *std::move(after);
+  plan.after = *after;
+  query.after = plan.IsInexact(after->value) ? StoredPlaceBefore(plan, *after->value) : *after;
   return plan;
 }
 

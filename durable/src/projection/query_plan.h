@@ -4,6 +4,7 @@
 #ifndef QUERN_DURABLE_SRC_PROJECTION_QUERY_PLAN_H_
 #define QUERN_DURABLE_SRC_PROJECTION_QUERY_PLAN_H_
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,9 +15,15 @@
 namespace quern::projection {
 
 struct QueryPlan {
-  internal::JsonQuery query = {};
-  // Stored JSON cannot decide these, so `query` finds more states, whose JsonStyle::kExact must pass them.
+  // Returns true if stored JSON may have another place in the order than the value has.
+  bool IsInexact(const internal::JsonValue& value) const;
+
+  internal::JsonQuery query = {};  // for the store; it may find more states than the page has
+  // Stored JSON cannot decide these, so the JsonStyle::kExact of each state must pass them.
   std::vector<internal::JsonTest> exact_tests = {};
+  std::optional<internal::JsonPlace> after = {};  // the exact place of the last row before the page
+  bool orders_times = false;
+  size_t limit = 1;
 };
 
 // INVALID_ARGUMENT names the field or the option that is wrong.

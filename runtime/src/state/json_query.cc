@@ -75,6 +75,7 @@ int CompareJsonValues(const JsonValue& a, const JsonValue& b, bool are_numbers) 
 bool JsonTest::HoldsFor(std::string_view json) const {
   const JsonValue found = ValueOfField(json, field);
   if (value.has_value() && !found.has_value()) return false;
+  if (is_part) return found->find(*value) != std::string::npos;
   const int order = CompareJsonValues(found, value, field.is_number);
   return order < 0 ? below : order > 0 ? above : equal;
 }

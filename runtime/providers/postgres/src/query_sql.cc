@@ -87,6 +87,8 @@ class QueryText {
   }
 
   std::string TestText(const internal::JsonTest& test) {
+    if (test.is_part)
+      return absl::StrCat("strpos(", FieldText(test.field), ", ", Bound(*test.value), ") > 0");
     const std::string indexed = IndexedText(test.field);
     if (!test.value.has_value()) return indexed + (test.equal ? " IS NULL" : " IS NOT NULL");
     const std::string sides = absl::StrCat(" ", test.below ? "<" : "", test.above ? ">" : "");

@@ -45,6 +45,7 @@ struct JsonTest {
   bool below = false;
   bool equal = false;
   bool above = false;
+  bool is_part = false;  // the text must contain the value; the three others are set
 };
 
 // The place of a state in the order of a query.
