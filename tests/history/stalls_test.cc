@@ -234,10 +234,25 @@ TEST_P(StallTest, AFailureInALongBatchCommitsNothingAfterIt) {
   EXPECT_EQ(database_.Sql("SELECT count(*) FROM paid"), "70");
 }
 
-TEST_P(PostgresStallTest, ACutCharacterIsReplaced) {
+TEST_P(PostgresStallTest, ATextThatTheDatabaseCannotHoldFailsItsEvent) {
   const Projection table =
       ProjectToSql<Noted>(OptionsOf("table"), [](const Recorded<Noted>& noted, Sql& sql) {
         sql.Add("INSERT INTO paid VALUES ($1, $2)", noted.event.text, noted.number);
+      });
+  ASSERT_THAT(ToTable().Resume(*system_), IsOk());
+  ASSERT_THAT(Ask("a", Note{std::string("a\0b", 3)}), IsOk());
+
+  ASSERT_THAT(table.Start(*system_), IsOk());
+
+  EXPECT_THAT(AwaitError(table, "position ").error.ToString(), HasSubstr("ReplaceInvalid"));
+  EXPECT_EQ(database_.Sql("SELECT count(*) FROM paid WHERE cents = 2"), "0");
+}
+
+TEST_P(PostgresStallTest, ACutCharacterIsReplacedOnRequest) {
+  const Projection table =
+      ProjectToSql<Noted>(OptionsOf("table"), [](const Recorded<Noted>& noted, Sql& sql) {
+        sql.Add("INSERT INTO paid VALUES ($1, $2)", Sql::ReplaceInvalid(noted.event.text),
+                noted.number);
       });
   ASSERT_THAT(ToTable().Resume(*system_), IsOk());
   ASSERT_THAT(Ask("a", Note{std::string("\xC3\xA9\0\xC3", 4)}), IsOk());

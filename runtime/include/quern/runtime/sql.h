@@ -37,7 +37,7 @@ struct FarTime {
                                  (std::nano::den / D::period::den))};
   }
 
-  // Returns it as stored JSON has it.
+  // Returns it as Sql::Add() describes.
   std::string Text() const;
 
   int64_t seconds = 0;
@@ -56,8 +56,8 @@ struct SqlStatement {
 class Sql {
  public:
   // Adds one statement. Its text is a literal, so that no value can become part of it. A value is a
-  // number, a bool (1 or 0), a text, a time (as text in RFC 3339, which ends at the years 1 and 9999), or an
-  // optional of one.
+  // number, a bool (1 or 0), a text, a time, or an optional of one. A time is a text in RFC 3339, which has
+  // the years 1 to 9999; min() and max() become its ends. Another time becomes a text that only sorts rightly.
   template <size_t N, typename... Values>
   void Add(const char (&text)[N], const Values&... values) {
     statements_.push_back({text, {ValueOf(values)...}});
@@ -67,6 +67,9 @@ class Sql {
 
   // Returns a time as stored JSON has it, with nine decimals: 2026-03-04T09:30:00.000000000Z.
   static std::string TextOf(WallTime time);
+
+  // Returns the text with U+FFFD for each zero byte and each byte that is not UTF-8, which PostgreSQL refuses.
+  static std::string ReplaceInvalid(std::string_view text);
 
  private:
   template <std::integral I>

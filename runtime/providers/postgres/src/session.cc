@@ -22,21 +22,21 @@ constexpr char kLimitToTimeLeft[] = R"(
 SELECT set_config('statement_timeout', greatest(1, least($1::int,
   $1::int - 1000 * extract(epoch FROM clock_timestamp() - now())))::int::text, true))";
 
-// A text of PostgreSQL can hold neither U+0000 nor invalid UTF-8. Each such byte becomes U+FFFD, as in
-// stored JSON.
-std::string StorableText(std::string_view text) {
-  std::string storable;
-  storable.reserve(text.size());
-  while (!text.empty()) {
-    const size_t length = text.front() == '\0' ? 0 : internal::Utf8Length(text);
-    storable += length == 0 ? "\xEF\xBF\xBD" : text.substr(0, length);
-    text.remove_prefix(std::max<size_t>(length, 1));
+// A text of PostgreSQL can hold neither U+0000 nor invalid UTF-8, and libpq would cut it at the former.
+Status CheckTexts(const SqlStatement& statement) {
+  for (size_t i = 0; i < statement.values.size(); ++i) {
+    const auto* const text = std::get_if<std::string>(&statement.values[i]);
+    if (text == nullptr || (internal::IsUtf8(*text) && text->find('\0') == text->npos)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the value $", i + 1,
+        " has a zero byte or is not UTF-8, which no text of PostgreSQL can hold: pass it in "
+        "hexadecimal, or through Sql::ReplaceInvalid()"));
   }
-  return storable;
+  return absl::OkStatus();
 }
 
 std::optional<std::string> ParameterText(const SqlValue& value) {
-  if (const auto* const text = std::get_if<std::string>(&value)) return StorableText(*text);
+  if (const auto* const text = std::get_if<std::string>(&value)) return *text;
   if (const auto* const integer = std::get_if<int64_t>(&value)) return absl::StrCat(*integer);
   const auto* const real = std::get_if<double>(&value);
   if (real == nullptr) return std::nullopt;
@@ -141,6 +141,7 @@ StatusOr<Rows> Session::BeginWith(std::vector<Command> commands) {
 Status Session::CommitWith(const std::vector<SqlStatement>& statements, Command last) {
   std::vector<Command> commands;
   for (size_t i = 0; i < statements.size(); ++i) {
+    if (const Status fits = CheckTexts(statements[i]); !fits.ok()) return End(fits);
     Command& command = commands.emplace_back(Command{.sql = statements[i].text, .has_texts = true});
     for (const SqlValue& value : statements[i].values)
       command.parameters.push_back(ParameterText(value));
@@ -166,6 +167,7 @@ Status Session::CommitWith(const std::vector<SqlStatement>& statements, Command 
 }
 
 StatusOr<Rows> Session::Select(const SqlStatement& statement, size_t rows_max) {
+  if (Status fits = CheckTexts(statement); !fits.ok()) return fits;
   const std::string text =
       statement.text.substr(0, statement.text.find_last_not_of("; \t\r\n") + 1);
   Command query{.sql = absl::StrCat("SELECT * FROM (", text, "\n) AS query LIMIT ", rows_max),
