@@ -12,7 +12,7 @@ quern_cc_test(
   NAME quern_releases_test
   SRCS check_test.cc events_test.cc extremes_test.cc indexes_test.cc refresh_test.cc waiting_check_test.cc
   DEPS quern::postgres_state_store quern::local_postgres quern::node quern::node_testing quern::sqlite_state_store quern::runtime_testing
-       PkgConfig::QUERN_PQ PkgConfig::SQLITE3 absl::strings absl::synchronization
+       quern::control_plane_nats quern::channel_nats PkgConfig::QUERN_PQ PkgConfig::SQLITE3 absl::strings absl::synchronization
   LABELS integration)
 quern_unit(quern_releases_test waiting waiting_check)
 # It shares the result of initdb with tests/postgres.

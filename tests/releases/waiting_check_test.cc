@@ -1,9 +1,13 @@
-// The check before a deployment reads what waits beside the states: maps, messages, replies and workflows.
+// The check before a deployment reads what waits beside the states: maps, messages, replies, workflows and queues.
 
 #include <unistd.h>
 
 #include <cstdlib>
 
+#include "quern/channel/jetstream_store.h"
+#include "quern/channels.h"
+#include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/local_nats_server.h"
 #include "quern/cluster_node.h"
 #include "quern/outbox.h"
 #include "quern/runtime/call_headers.h"
@@ -178,6 +182,54 @@ TEST_F(WaitingCheckTest, ItFailsForWhatTheRunningReleaseMaySendAndForWhatItCanno
   EXPECT_EXIT(Check(Shelves<after::Item>()), ExitedWithCode(1),
               "possible: the reply to .*Fill: .*removed debt");
   EXPECT_EXIT(Check({KindOf<NeedsASystem>()}), ExitedWithCode(2), "not checked: shelf");
+}
+
+// It makes after::Item the one type of its name that this program receives.
+Status OpenMails(Channels& channels) { return channels.Receive<after::Item>("mails").status(); }
+
+TEST_F(WaitingCheckTest, ItReadsWaitingJobsAndUnreadMessagesOfTopics) {
+  constexpr char kUrl[] = "WAITING_CHECK_TEST_URL";
+  std::unique_ptr<cluster::LocalNatsServer> server;
+  std::shared_ptr<DurableStore> store;
+  const auto on_nats = [&] {
+    ClusterNodeOptions options = OptionsWith({});
+    options.control_plane = std::getenv(kUrl);  // NOLINT(concurrency-mt-unsafe)
+    options.allow_old_nats_server = options.nats_syncs_always = true;
+    return options;
+  };
+  if (folder_.has_value()) {
+    server = cluster::LocalNatsServer::Start({.data_folder = folder_->path() + "/nats"}).value();
+    setenv(kUrl, server->url().c_str(), 1);  // NOLINT(concurrency-mt-unsafe)
+    ASSERT_THAT(ClusterNode::Start(on_nats()), IsOk());
+    store = JetStreamStore({.url = server->url(), .cluster = "shop"}).value();
+  }
+  const auto add = [&](const std::string& queue, const std::string& type, const auto& value) {
+    DurableRecord record{.type = type, .topic = queue.empty() ? "items.new" : ""};
+    internal::EncodeBytes(value, &record.bytes);
+    if (store == nullptr) return;
+    const auto write = [&](auto done) {
+      if (!queue.empty()) return store->Enqueue({queue, type}, record, kPatience, done);
+      store->SaveSubscriber({"topics"}, {"audit", 1, "items.*"}, kPatience, [=](const Status&) {
+        store->Append({"topics"}, record, kPatience, done);
+      });
+    };
+    EXPECT_THAT(internal::BlockFor<DurableWrite>(kPatience, write), IsOk());
+  };
+  const auto check = [&] {
+    dup2(STDERR_FILENO, STDOUT_FILENO);
+    ClusterNodeOptions options = on_nats();
+    options.check_release = true;
+    ClusterNode::Start(options).IgnoreError();
+  };
+
+  add("mails", "test.Item", after::Item{1});
+  EXPECT_EXIT(check(), ExitedWithCode(0), "the queue mails: 1 waiting");
+  add("bills", "test.Bill", after::Item{1});
+  EXPECT_EXIT(check(), ExitedWithCode(2), "not checked: the queue bills has a test.Bill");
+  add("mails", "test.Item", before::Item{1});
+  add("", "test.Item", before::Item{1});
+  EXPECT_EXIT(check(), ExitedWithCode(1),
+              "1 of 2 messages: .*removed debt.*subscription audit: 1 waiting.*removed debt");
 }
 
 TEST_F(WaitingCheckTest, ItNamesTheWorkflowsThatWouldStall) {

@@ -54,7 +54,7 @@ class ControlPlaneSource {
     bool insecure = false;
     std::string listen = {};
     bool recovers = false;           // what the store has lost is created again
-    NodeGuards* guards = nullptr;    // required for States() and Queues()
+    NodeGuards* guards = nullptr;    // required for States(), and to write to Queues()
     std::string region = {};         // for the store of a region
     bool allows_old_server = false;  // one that can lose acknowledged writes
     bool allows_memory = true;       // for acknowledged saves and durable queues

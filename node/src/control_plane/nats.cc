@@ -103,7 +103,8 @@ class NatsSource : public ControlPlaneSource {
   StatusOr<std::shared_ptr<DurableStore>> Queues() override {
     // Buckets with three replicas prove a third server, even if that is down and the URL lacks it.
     const bool has_three = options_.replicas == 0 && replicas_ >= ReplicaChoice::kUsual;
-    const auto witness = options_.guards->GuardStreams();
+    const auto witness = options_.guards != nullptr ? options_.guards->GuardStreams()
+                                                    : std::shared_ptr<durable::StreamWitness>();
     if (!witness.ok()) return witness.status();
     return JetStreamStore({.url = url_,
                            .cluster = options_.Place(),

@@ -14,6 +14,7 @@
 #include "quern/runtime/internal/description_place.h"
 #include "quern/runtime/internal/release_check.h"
 #include "quern/runtime/internal/store_front.h"
+#include "release/queue_check.h"
 #include "state/home_record.h"
 #include "state_store/database.h"
 
@@ -133,6 +134,35 @@ Status ReleaseReport::CheckKind(const std::string& kind, const CheckedStore& sto
   return absl::OkStatus();
 }
 
+// Only NATS keeps queues beyond a process.
+Status ReleaseReport::CheckWaitingMessages(const Plane& own) {
+  using Kind = ControlPlaneUrl::Kind;
+  if (own.url.kind == Kind::kEmbedded || own.url.kind == Kind::kEtcd) return absl::OkStatus();
+  if (own.url.kind != Kind::kNats) {
+    Skip("durable queues and topics: " + std::string(Visit(own).status().message()));
+    return absl::OkStatus();
+  }
+  ControlPlaneSource::Options unguarded = own.options;
+  unguarded.guards = nullptr;  // a guard writes notes
+  const auto source = OpenControlPlane(own.url, unguarded);
+  if (!source.ok()) return source.status();
+  const StatusOr<std::shared_ptr<DurableStore>> store = (*source)->Queues();
+  if (!store.ok()) return store.status();
+  const StatusOr<std::vector<CheckedQueue>> queues = CheckQueues(**store, *system_);
+  if (!queues.ok()) return queues.status();
+  for (const CheckedQueue& queue : *queues) {
+    out_ << queue.name << ": " << queue.count << " waiting\n";
+    for (const auto& [why, count] : queue.refused)
+      Refuse(absl::StrCat(count, " of ", queue.count, " messages: ", why));
+    for (const std::string& type : queue.unknown_types) {
+      Skip(absl::StrCat(queue.name, " has a ", type,
+                        ", which this program uses in no channel or topic. Check with the program "
+                        "that receives it, or give a renamed type its former kQuernName"));
+    }
+  }
+  return absl::OkStatus();
+}
+
 StatusOr<ReleaseReport::Verdict> ReleaseReport::Write(const Plane& own, const Plane& global) {
   const bool has_datacenters = !options_.datacenter.empty();
   Status status;
@@ -160,6 +190,7 @@ StatusOr<ReleaseReport::Verdict> ReleaseReport::Write(const Plane& own, const Pl
       if (Status checked = CheckKind(kind, store); !checked.ok()) return checked;
     }
   }
+  if (Status checked = CheckWaitingMessages(own); !checked.ok()) return checked;
   if (!has_datacenters) return verdict_;
   const StatusOr<cluster::ControlPlane*> plane = Visit(global);
   HomeStores listed;

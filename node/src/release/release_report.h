@@ -48,6 +48,7 @@ class ReleaseReport {
                         StateStore& store);
   Status HostKinds();
   Status CheckKind(const std::string& kind, const CheckedStore& store);
+  Status CheckWaitingMessages(const Plane& own);
   void Refuse(const std::string& text);
   void Skip(const std::string& text);
 

@@ -120,6 +120,7 @@ struct ListQuery {
   std::set<std::string> except = {};  // the names of queues that it leaves out
   std::string subscriber = {};        // if this is set, the positions of others may be left out
   bool any_lag = false;               // `unread` is also needed for positions that lag by less
+  bool only_reads = false;            // the log exists, and the limits in `log` must not act on it
 };
 
 struct ListedQueue {
@@ -143,6 +144,13 @@ struct LogQuery {
   uint64_t from = 1;          // the lowest sequence
   size_t count = durable_limits::kBatchMax;
   Duration wait{};  // for the first record
+};
+
+struct PeekQuery {
+  std::string name;          // of a queue, or with a pattern of a log
+  std::string pattern = {};  // selects topics (topic_name.h)
+  uint64_t from = 1;         // the lowest sequence
+  size_t count = durable_limits::kBatchMax;
 };
 
 struct LogBatch {
@@ -233,6 +241,13 @@ class DurableStore {
   virtual void List(const ListQuery& /*query*/, Duration /*timeout*/,
                     const Done<StoreListing>& done) {
     After({}, [done] { done(absl::UnimplementedError("the store has no List()")); });
+  }
+
+  // Returns jobs, taken or not, or records of a log, in their order. It changes and creates nothing.
+  //   UNIMPLEMENTED  The store has no override.
+  virtual void Peek(const PeekQuery& /*query*/, Duration /*timeout*/,
+                    const Done<std::vector<StoredRecord>>& done) {
+    After({}, [done] { done(absl::UnimplementedError("the store has no Peek()")); });
   }
 
   // Ends the wait of a Take() or a Read(), which then returns what it has. Idempotent.

@@ -180,7 +180,35 @@ class QueueListing : public std::enable_shared_from_this<QueueListing> {
   StoreListing result_;
 };
 
+// next_by_subj takes wildcards, and reading a message does not consume it.
+void ListRecordsFrom(Calls& calls, const CallPtr& call, const Resource& stream, PeekQuery query,
+                     const std::shared_ptr<std::vector<StoredRecord>>& records,
+                     const DurableStore::Done<std::vector<StoredRecord>>& done) {
+  Request next = GetMessage(
+      stream,
+      absl::StrCat(
+          R"("seq":)", std::max<uint64_t>(query.from, 1), R"(,"next_by_subj":")", stream.name, ".",
+          query.pattern.empty() ? "job" : Tokens(query.pattern, /*wildcards=*/true), "\""));
+  if (call->needs.empty()) next.expected.insert(kNoStreamFound);  // else the call creates it again
+  calls.Ask(call, next, [=, &calls](const Answer& found) {
+    if (found.error.ok()) records->push_back(found.message);
+    if (found.error.ok() && records->size() < std::min(query.count, durable_limits::kBatchMax)) {
+      PeekQuery rest = query;
+      rest.from = found.message.sequence + 1;
+      return ListRecordsFrom(calls, call, stream, std::move(rest), records, done);
+    }
+    calls.Finish(call);
+    done(std::move(*records));
+  });
+}
+
 }  // namespace
+
+void AttemptRecordListing(Calls& calls, const CallPtr& call, const Resource& stream,
+                          const PeekQuery& query,
+                          const DurableStore::Done<std::vector<StoredRecord>>& done) {
+  ListRecordsFrom(calls, call, stream, query, std::make_shared<std::vector<StoredRecord>>(), done);
+}
 
 void AttemptQueueListing(Calls& calls, const CallPtr& call, const Layout& layout,
                          const ListQuery& query, const DurableStore::Done<StoreListing>& done) {

@@ -17,6 +17,11 @@ void AttemptListing(Calls& calls, const CallPtr& call, const Resource& positions
 void AttemptQueueListing(Calls& calls, const CallPtr& call, const Layout& layout,
                          const ListQuery& query, const DurableStore::Done<StoreListing>& done);
 
+// Makes one attempt to read jobs, dead letters or records of a log from `stream`, without a consumer.
+void AttemptRecordListing(Calls& calls, const CallPtr& call, const Resource& stream,
+                          const PeekQuery& query,
+                          const DurableStore::Done<std::vector<StoredRecord>>& done);
+
 }  // namespace quern::jetstream
 
 #endif  // QUERN_CHANNEL_SRC_JETSTREAM_LISTING_H_

@@ -159,8 +159,7 @@ class Store final : public DurableStore {
     const CallPtr first = NewCall(queue, timeout, done);
     first->needs.push_back(layout_.DeadLetters(queue));
     first->attempt = [=, this](const CallPtr& call) {
-      ReadFrom(call, from, std::min(count, durable_limits::kBatchMax), std::make_shared<Records>(),
-               done);
+      AttemptRecordListing(*calls_, call, call->needs[1], {queue.name, "", from, count}, done);
     };
     Start(first, FirstError({durable::CheckQueue(queue), durable::CheckCount(count)}));
   }
@@ -275,11 +274,25 @@ class Store final : public DurableStore {
     if (query.queues) return ListQueues(query, timeout, done);
     const CallPtr first = NewCall(query.log, timeout, done);
     first->attempt = [=, this](const CallPtr& call) {
-      room_->Protect(call, query.log, [=, this] {
+      const auto list = [=, this] {
         AttemptListing(*calls_, call, layout_.Positions(query.log), query, done);
-      });
+      };
+      query.only_reads ? list() : room_->Protect(call, query.log, list);
     };
-    Start(first, durable::CheckLog(query.log), query.log);
+    const Status valid = durable::CheckLog(query.log);
+    query.only_reads ? Start(first, valid) : Start(first, valid, query.log);
+  }
+
+  void Peek(const PeekQuery& query, Duration timeout, const Done<Records>& done) override {
+    const bool is_log = !query.pattern.empty();
+    const CallPtr first = NewCall(Resource(), timeout, done);
+    first->needs.clear();
+    first->attempt = [=, this](const CallPtr& call) {
+      const Resource stream = is_log ? layout_.Records({query.name}) : layout_.Jobs({query.name});
+      AttemptRecordListing(*calls_, call, stream, query, done);
+    };
+    Start(first, FirstError({is_log ? ValidateTopicPattern(query.pattern) : Status(),
+                             durable::CheckCount(query.count)}));
   }
 
   void Cancel(CallId id) override {
@@ -441,21 +454,6 @@ class Store final : public DurableStore {
              durable_limits::kCallTimeout, report);
     }
     std::erase_if(jobs, exhausted);
-  }
-
-  void ReadFrom(const CallPtr& call, uint64_t from, size_t count,
-                const std::shared_ptr<Records>& letters, const Done<Records>& done) {
-    const Resource& stream = call->needs[1];
-    const std::string next = absl::StrCat(R"("seq":)", std::max<uint64_t>(from, 1),
-                                          R"(,"next_by_subj":")", stream.name, R"(.job")");
-    calls_->Ask(call, GetMessage(stream, next), [=, this](const Answer& found) {
-      if (found.error.ok()) letters->push_back(found.message);
-      if (found.error.ok() && letters->size() < count) {
-        return ReadFrom(call, found.message.sequence + 1, count, letters, done);
-      }
-      calls_->Finish(call);
-      done(std::move(*letters));
-    });
   }
 
   const Layout layout_;

@@ -32,6 +32,7 @@ constexpr TopicType MakeTopicType() {
                  }};
   type.message.wire_name = &channel::WireTypeName<T>::Get;
   type.message.decode = [](std::string_view bytes, void* to) {
+    (void)&channel::kUsedType<T>;
     TopicMessage<T> message;
     Status status = Codec<T>::Decode(bytes, &message.value);
     if (status.ok()) new (to) TopicMessage<T>(std::move(message));

@@ -91,6 +91,22 @@ concept CanCopy = std::is_copy_constructible_v<T> &&
                   (std::is_trivially_copy_constructible_v<T> || internal::CanEncodeAndDecode<T> ||
                    requires { typename T::element_type; });
 
+// One of the types that this program uses in named channels and topics. They enter a list before main(), because
+// the check of a release runs before the program opens any channel.
+struct UsedType {
+  static inline constinit const UsedType* first = nullptr;
+
+  std::string (*wire_name)();
+  Status (*try_decode)(std::string_view bytes);
+  const UsedType* next = std::exchange(first, this);
+};
+template <CanTravel T>
+Status TryDecode(std::string_view bytes) {
+  return Codec<T>::Decode(bytes, std::make_unique<T>().get());
+}
+template <CanTravel T>
+inline const UsedType kUsedType{&WireTypeName<T>::Get, &TryDecode<T>};
+
 // Describes T for a channel without a name.
 template <typename T>
 constexpr ValueType LocalValueType() {
@@ -119,6 +135,7 @@ constexpr ValueType NamedValueType() {
       return internal::EncodeBytes(*static_cast<const T*>(value), out);
     };
     type.decode = [](std::string_view bytes, void* to) {
+      (void)&kUsedType<T>;
       T value{};
       Status status = Codec<T>::Decode(bytes, &value);
       if (status.ok()) new (to) T(std::move(value));
