@@ -107,6 +107,16 @@ TEST_F(NestedCallsTest, ARetryContinuesAfterATimeout) {
   EXPECT_EQ(Paid(other_), 1);
 }
 
+TEST_F(NestedCallsTest, ARetryDoesNotRepeatAChangeThatWasNotSaved) {
+  script_ = ThenPay([](Wallet& self) { ++*self.paid; });
+  wallet_.Tell(Nap{});
+
+  EXPECT_EQ(Call(), "DEADLINE_EXCEEDED final");
+  EXPECT_EQ(Call(), "DEADLINE_EXCEEDED final");
+
+  EXPECT_EQ(Paid(order_), 1);
+}
+
 TEST_F(NestedCallsTest, ARetryGetsTheReplyThatCameTooLate) {
   inner_script_ = [](Wallet& self, Context& context) {
     context.Sleep(2s).IgnoreError();

@@ -185,9 +185,18 @@ void KeyedCall::Handle(Envelope& envelope, Context& context, NestedCalls& nested
   result.ok() ? copy.AnswerOriginal() : Answer(envelope, result);
 }
 
-// A change that the handler leaves to a later save is an effect, too. A key of the caller stores its reply anyway.
+// A key of the caller stores its reply anyway, unless that is a transient error.
+bool KeyedCall::HasLeftChange(const Envelope& envelope, bool is_transient) const {
+  if (envelope.signature->is_read || (!derived_ && !is_transient)) return false;
+  Record& record = *activation_.object().record();
+  if (record.unsaved().has_changed_part()) return true;
+  return derived_ ? DigestOfState(envelope) != state_before_
+                  : record.value().DiffersFrom(state_before_);
+}
+
 uint64_t KeyedCall::DigestOfState(const Envelope& envelope) const {
-  if (!derived_ || envelope.signature->is_read) return 0;
+  if (envelope.signature->is_read) return 0;
+  if (!derived_) return activation_.object().record()->value().Present();
   uint64_t digest = 0;
   (void)Caught([&] {
     const auto remembered = activation_.object().record()->value().Remember();
@@ -225,10 +234,10 @@ void KeyedCall::PassOn(Envelope& envelope, Turn& turn, const Headers& arrived,
 Status KeyedCall::End(Envelope& envelope, const Turn& turn, const CopiedAsk* copy,
                       const NestedCalls& nested) {
   Status result = copy == nullptr ? Status() : copy->status();
-  const bool has_acted = turn.effects.acted() || replies().WasWritten(&envelope) ||
-                         DigestOfState(envelope) != state_before_;
-  const bool has_effects = has_acted || (turn.effects.any() && nested.has_sent());
   const bool is_transient = InvitesRetry(result);
+  const bool has_acted = turn.effects.acted() || replies().WasWritten(&envelope) ||
+                         HasLeftChange(envelope, is_transient);
+  const bool has_effects = has_acted || (turn.effects.any() && nested.has_sent());
   // Without effects a retry runs the handler again. Only a caller that has chosen its key gets the same reply.
   if (!has_effects &&
       (is_transient || (!nested.has_other_work() && (copy == nullptr || derived_)))) {

@@ -54,8 +54,10 @@ class KeyedCall {
   // Returns true if the call was sent before, and the grain may have lost its reply.
   bool MayHaveForgotten() const;
   void Handle(Envelope& envelope, Context& context, NestedCalls& nested);
-  // Returns a digest of the State in memory, or 0 if the call needs none or the State cannot be encoded.
+  // Returns a digest of the State in memory, for HasLeftChange().
   uint64_t DigestOfState(const Envelope& envelope) const;
+  // Returns true if the handler may have left a change to a later save, which a second run would repeat.
+  bool HasLeftChange(const Envelope& envelope, bool is_transient) const;
   // Gives its key back to a message that the handler has put aside.
   void PassOn(Envelope& envelope, Turn& turn, const Headers& arrived, NestedCalls& nested);
   // Stores the outcome if a retry needs it, and returns the error for the caller. `copy` is null after an

@@ -55,7 +55,10 @@ class RecordValue {
   bool is_used() const { return typed_.is_used(); }
   // From now on, Differs() compares the value with the present one, or with that of a later Collect().
   void Watch();
-  bool Differs() const { return is_watched_ && Digest() != digest_; }
+  bool Differs() const { return DiffersFrom(digest_); }
+  // Likewise for one moment. Present() encodes the value only if it is_used().
+  uint64_t Present() const { return is_watched_ && is_used() ? Digest() : digest_; }
+  bool DiffersFrom(uint64_t present) const { return is_watched_ && Digest() != present; }
 
   // The value in memory at one moment.
   struct Checkpoint {
