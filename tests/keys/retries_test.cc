@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "quern/channel/system_topics.h"
 #include "quern/runtime/fiber_group.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/internal/numbered_keys.h"
@@ -246,6 +247,25 @@ TEST_F(RetriesTest, ARouteWithAKeyMayOnlyReadAKindWithoutReplies) {
   for (int i = 0; i < 2; ++i) EXPECT_THAT(run([&] { return wallet_.Tell(Pay{10}), 0; }), IsOk());
 
   EXPECT_EQ(Paid(), 10);
+}
+
+TEST_F(RetriesTest, ARouteWithAKeyMayOnlyReadAnActorAndMayNotPublish) {
+  const auto run = [&](const std::function<StatusOr<int64_t>()>& function) {
+    return system_.SpawnUnnamed<Route>(function).value().Ask(Play{});
+  };
+  const auto is_refused = StatusIs(absl::StatusCode::kInvalidArgument, HasSubstr("keep_replies"));
+  const auto publish = [&] { return system_.topics().Publish("paid", 1).IgnoreError(), 0; };
+  inner_script_ = [&](Wallet&, Context&) { return publish(); };
+
+  EXPECT_THAT(run([&] { return till_.Ask(Look{}); }), IsOkAndHolds(0));
+  EXPECT_THAT(run([&] { return till_.Ask(Pay{1}); }), is_refused);
+  EXPECT_THAT(run([&] { return till_.Tell(Pay{1}), 0; }), is_refused);
+  EXPECT_THAT(run([&] { return Offload([&] { return till_.Ask(Pay{1}).status(); }); }), is_refused);
+  EXPECT_THAT(run(publish), is_refused);
+  EXPECT_THAT(run([&] { return plain_.Ask(Play{}); }), is_refused);
+  EXPECT_THAT(run([&] { return wallet_.Ask(Play{}); }), IsOk());
+
+  EXPECT_EQ(Paid(), 0);
 }
 
 }  // namespace quern::testing::keys::retries

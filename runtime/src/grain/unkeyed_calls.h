@@ -1,6 +1,6 @@
 // UnkeyedCalls watches code that runs again for each retry of a request with an idempotency key, because it
 // has no stored reply. That code may read, and its asks of grains are marked, so that their handlers are watched
-// in the same way. Saves, and tells to grains, are refused (docs/internals/http.md). Thread-safe.
+// in the same way. Saves, tells to grains, sends to channels, and messages to actors that are no reads are refused (docs/internals/http.md). Thread-safe.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_UNKEYED_CALLS_H_
 #define QUERN_RUNTIME_SRC_GRAIN_UNKEYED_CALLS_H_
@@ -11,10 +11,13 @@
 #include <absl/functional/function_ref.h>
 #include <absl/strings/str_cat.h>
 
+#include "cell/mailbox_cell.h"
 #include "cell/turn.h"
 #include "grain/grain_proxy.h"
 #include "grain/nested_calls.h"
 #include "messaging/envelope_extra.h"
+#include "quern/runtime/call_headers.h"
+#include "quern/runtime/internal/named_kind.h"
 
 namespace quern::internal {
 
@@ -36,15 +39,25 @@ class UnkeyedCalls : public CallKeys {
   Status BeforeSend(Cell& target, Envelope& envelope) final {
     auto* const grain = target.is_proxy() ? dynamic_cast<GrainProxyCell*>(&target) : nullptr;
     const WireEntry* const wire = grain == nullptr ? nullptr : grain->wire()->Find(envelope);
-    if (wire == nullptr || envelope.signature->is_read ||
-        grain->wire()->kind.starts_with("quern.") ||
-        TakesNoDerivedKey(grain->grain_id(), wire->type_name()) ||
+    if (envelope.signature->is_read ||
+        (grain != nullptr && grain->wire()->kind.starts_with("quern."))) {
+      return absl::OkStatus();
+    }
+    // An actor has no save by which a change would show.
+    if (grain == nullptr || IsNamedKind(grain->grain_id().kind)) {
+      const std::string effect = "a message without kQuernRead to the actor " + target.Path();
+      return envelope.is_ask() ? Refusal(effect) : FailRequest(effect);
+    }
+    if (wire == nullptr || TakesNoDerivedKey(grain->grain_id(), wire->type_name()) ||
         !HeadersOf(envelope).Find(kIdempotencyKeyHeader).empty()) {
       return absl::OkStatus();
     }
     return BeforeCall(*grain, *wire, envelope);
   }
   Status BeforeOtherWork() final { return absl::OkStatus(); }
+  Status BeforeChannelSend() final {
+    return FailRequest("a send to a channel, a topic or a queue");
+  }
   Status BeforeSave() final { return Refusal("a save in " + CurrentTurn()->cell->Path()); }
   void OnFailedAsk(const Status& /*error*/) final {}
 
@@ -53,10 +66,7 @@ class UnkeyedCalls : public CallKeys {
   virtual Status BeforeCall(GrainProxyCell& grain, const WireEntry& wire, Envelope& envelope) {
     if (envelope.is_ask())
       return AddHeader(envelope, {kDerivedKeyHeader, MarkFor(grain.grain_id(), wire)});
-    Status refusal = Refusal("a tell to " + grain.grain_id().ToString());
-    // The sender of a tell rarely reads its result, and would report a success.
-    if (const Turn* const turn = CurrentTurn()) FailAsk(turn->envelope, refusal);
-    return refusal;
+    return FailRequest("a tell to " + grain.grain_id().ToString());
   }
 
   static Status AddHeader(Envelope& envelope, const Header& header) {
@@ -69,6 +79,13 @@ class UnkeyedCalls : public CallKeys {
   // The mark holds for one target and type, because an older node may pass the header on.
   static std::string MarkFor(const GrainId& target, const WireEntry& wire) {
     return StoredReplies::IdOf("unkeyed", wire.type_name(), target.ToString());
+  }
+
+  // The sender of a tell or a publication rarely reads its result, and would report a success.
+  static Status FailRequest(const std::string& effect) {
+    Status refusal = Refusal(effect);
+    if (const Turn* const turn = CurrentTurn()) FailAsk(turn->envelope, refusal);
+    return refusal;
   }
 
   static Status Refusal(const std::string& effect) {

@@ -26,6 +26,9 @@ class CallKeys {
   // Notes that an awaited ask has failed. Never suspends.
   virtual void OnFailedAsk(const Status& error) = 0;
 
+  // Precedes BeforeOtherWork() for a send to a channel, a topic or a queue. After an error, that must not begin.
+  virtual Status BeforeChannelSend() { return absl::OkStatus(); }
+
  protected:
   ~CallKeys() = default;
 };
