@@ -17,19 +17,6 @@ class System;
 
 namespace quern::internal {
 
-class StoreFront {
- public:
-  // Returns the same records for a writer that brings their state along, and so may replace lost ones.
-  static StateStore& ForCopies(StateStore& store) {
-    auto* const front = dynamic_cast<StoreFront*>(&store);
-    return front != nullptr ? front->copies() : store;
-  }
-
-  virtual ~StoreFront() = default;
-
-  virtual StateStore& copies() = 0;
-};
-
 // Returns the store that a kind uses in place of its GrainOptions::state_store, or the error of System::Host().
 using KindStoreHook = std::function<StatusOr<StateStore*>(const std::string& kind, StateStore&)>;
 
