@@ -29,6 +29,11 @@ bool HostsShardsWithoutRelays(const std::vector<std::string>& kinds) {
          std::ranges::count(kinds, quern::internal::RepeatReminderApi::kKind) > 0;
 }
 
+Status HomeLacksHosts(const GrainId& receiver, const std::string& home) {
+  return absl::FailedPreconditionError("the schedules of " + receiver.ToString() + " belong to " +
+                                       home + ": add quern::SchedulesKind() to a node there");
+}
+
 }  // namespace
 
 void SchedulePort::Update() {
@@ -101,8 +106,18 @@ void SchedulePort::Search(const GrainId& receiver, HomeFinder::IfUnclaimed if_un
     if (absl::IsNotFound(error) || absl::IsInvalidArgument(error)) return found(std::string());
     if (!place.ok()) return found(error);
     const std::string home = place->home.has_value() ? place->home->name : "";
-    found(without_shards_.contains(home) ? std::string() : home);
+    if (!without_shards_.contains(home)) return found(home);
+    absl::ReleasableMutexLock lock(&mutex_);
+    const bool is_only_host = IsOnlyHost();
+    lock.Release();
+    found(is_only_host ? StatusOr<std::string>("") : HomeLacksHosts(receiver, home));
   });
+}
+
+// Schedules that stay in the only datacenter with shards exist once, too.
+bool SchedulePort::IsOnlyHost() const {
+  return std::ranges::none_of(others_,
+                              [](const auto& other) { return other.second.has_hosted_schedules; });
 }
 
 std::vector<std::string> SchedulePort::Held() const {
@@ -120,14 +135,11 @@ StatusOr<std::string> SchedulePort::OtherHomeOf(const GrainId& receiver) const {
   if (found == others_.end()) return absl::UnavailableError(what + ", which has not started");
   const DatacenterInfo& info = found->second;
   if (HostsRelays(info.kinds)) return home;
-  // Schedules that stay in the only datacenter with shards exist once, too.
-  const bool is_only_host = std::ranges::none_of(
-      others_, [](const auto& other) { return other.second.has_hosted_schedules; });
-  if (is_only_host || HostsShardsWithoutRelays(info.kinds)) return "";
+  if (IsOnlyHost() || HostsShardsWithoutRelays(info.kinds)) return "";
   if (info.stale || info.state != DatacenterState::kActive || info.has_hosted_schedules) {
     return absl::UnavailableError(what + ", where no node with SchedulesKind() runs");
   }
-  return absl::FailedPreconditionError(what + ": add quern::SchedulesKind() to a node there");
+  return HomeLacksHosts(receiver, home);
 }
 
 bool SchedulePort::IsHostedInOtherHome(const GrainId& receiver) const {

@@ -49,6 +49,7 @@ class SchedulePort final : public quern::internal::ScheduleHomes,
  private:
   void Search(const GrainId& receiver, HomeFinder::IfUnclaimed if_unclaimed, Time deadline,
               const Found& found);
+  bool IsOnlyHost() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
 
   quern::internal::ScheduleHomesSlot& slot_;
   HomeFinder& finder_;

@@ -35,7 +35,8 @@ class FixedHomeSchedulesTest : public ::testing::Test {
         .nodes = 2,
         .kinds = {KindOf<Diary>(),
                   KindOf<Diary>(
-                      {.kind = "local", .placement = {.scope = GrainScope::kDatacenter}})},
+                      {.kind = "local", .placement = {.scope = GrainScope::kDatacenter}}),
+                  KindOf<Diary>({.kind = "global", .placement = {.scope = GrainScope::kGlobal}})},
         .configure = configure,
         .datacenters = datacenters_});
   }
@@ -54,7 +55,7 @@ class FixedHomeSchedulesTest : public ::testing::Test {
   }
 
   datacenter::HomeRule rule_ = [](const GrainId& id) {
-    return id.kind == "diary" || id.kind == "local" ? "west" : "";
+    return id.kind == "diary" || id.kind == "local" || id.kind == "global" ? "west" : "";
   };
   std::vector<std::string> datacenters_ = {"west", "east"};
   std::set<std::string> hosts_ = {"west", "east"};
@@ -115,6 +116,8 @@ TEST_F(FixedHomeSchedulesTest, AHomeWithoutHostsIsRefusedIfSeveralOtherDatacente
   Start();
 
   EXPECT_THAT(SetSchedule(diary(kEast), "x", When::After(1h)),
+              StatusIs(absl::StatusCode::kFailedPrecondition));
+  EXPECT_THAT(SetSchedule(at(kEast).Grain<DiaryApi>("g", "global"), "x", When::After(1h)),
               StatusIs(absl::StatusCode::kFailedPrecondition));
 }
 
