@@ -239,7 +239,9 @@ TEST_F(EmbeddedRestartTest, AnImportThatFailsLeavesNoGrainEmptyAndKeepsNodesOut)
     const auto file = OpenFile();
     System system({.name = "books", .workers = 1, .state_store = file.get()});
     EXPECT_EQ(system.Host<Ledger>({.keep_events = true}), Status());
+    EXPECT_EQ(system.Host<Sum>(), Status());
     const StatusOr<int> sum = system.Grain<LedgerApi>("the key").Ask(Add{amount});
+    EXPECT_EQ(system.Grain<SumApi>("of another kind").Ask(Add{0}).ok(), sum.ok());
     return sum.ok() ? std::to_string(*sum) : sum.status().ToString();
   };
   ASSERT_EQ(ask(7), "7");

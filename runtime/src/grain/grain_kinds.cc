@@ -73,7 +73,8 @@ void Register(GrainKind& kind, bool is_of_node) {
   const auto in = [&](KindTables* own) {
     DescriptionPlace place = own != nullptr ? own->descriptions() : DescriptionPlace();
     if (own == nullptr && is_of_node && IsProgramKind(kind.kind)) place.store = &store;
-    return std::make_shared<KindRegistration>(kind.kind, place, own, kind.type.wire);
+    return std::make_shared<KindRegistration>(kind.kind, place, own, kind.type.wire,
+                                              /*checks_store=*/!is_of_node);
   };
   kind.local_registration = in(tables.empty() ? nullptr : tables.front());
   const bool has_second =

@@ -10,6 +10,7 @@
 #include "quern/runtime/internal/kind_upkeep.h"
 #include "quern/runtime/system.h"
 #include "scheduler/callback_wait.h"
+#include "state/import_note.h"
 
 namespace quern::internal {
 namespace {
@@ -49,6 +50,20 @@ Status KindRegistration::Await(const RecordValue& value, const GrainOptions& opt
 
 void KindRegistration::Begin(const KindRelease& release, WallTime now, Duration timeout) {
   if (place_.store == nullptr) return End(release, KindDescription());
+  if (!checks_store_ || place_.catalog == nullptr || !KeepsNotes(*place_.catalog))
+    return Enter(release, now, timeout);
+  const auto then = [=, self = shared_from_this()](const StatusOr<StoredState>& note) {
+    if (!note.ok()) return self->Answer(NotDescribedYet(std::string(note.status().message())));
+    if (!note->exists) return self->Enter(release, now, timeout);
+    self->Answer(absl::FailedPreconditionError(absl::StrCat(
+        "the state store has the note of an unfinished import or of a migration (",
+        note->snapshot.data,
+        "): repeat that import or restore, or use the store to which the states have moved")));
+  };
+  place_.catalog->Find(ImportNoteId(), timeout, then);
+}
+
+void KindRegistration::Enter(const KindRelease& release, WallTime now, Duration timeout) {
   const auto add = [self = shared_from_this(), release, now](KindDescription& description) {
     if (!description.Admits(release).ok()) return;
     description.Add(release, now);
@@ -70,12 +85,17 @@ void KindRegistration::End(const KindRelease& release, const StatusOr<KindDescri
   } else if (absl::IsUnavailable(stored.status()) || absl::IsDeadlineExceeded(stored.status())) {
     status = NotDescribedYet(std::string(stored.status().message()));
   }
-  absl::ReleasableMutexLock lock(&mutex_);
   if (status.ok()) {
+    const absl::MutexLock lock(&mutex_);
     release_ = release;
     description_ = stored.value_or(KindDescription());
     is_admitted_ = true;
   }
+  Answer(status);
+}
+
+void KindRegistration::Answer(const Status& status) {
+  absl::ReleasableMutexLock lock(&mutex_);
   const std::vector<Callback> waiting = std::exchange(waiting_, {});
   lock.Release();
   for (const Callback& done : waiting) status.ok() ? done(true) : done(status);

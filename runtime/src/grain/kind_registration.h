@@ -23,14 +23,19 @@ namespace quern::internal {
 
 class KindRegistration : public std::enable_shared_from_this<KindRegistration> {
  public:
-  // Without a store in `place`, nothing is described. `tables` and `wire` may be null.
+  // Without a store in `place`, nothing is described. `tables` and `wire` may be null. A node has checked at
+  // its start that the store is whole; for a System alone, `checks_store` does that here.
   KindRegistration(std::string kind, DescriptionPlace place, KindTables* tables,
-                   const WireTable* wire)
-      : kind_(std::move(kind)), place_(place), tables_(tables), wire_(wire) {}
+                   const WireTable* wire, bool checks_store)
+      : kind_(std::move(kind)),
+        place_(place),
+        tables_(tables),
+        wire_(wire),
+        checks_store_(checks_store) {}
 
   // Returns once the store has admitted the program. Concurrent activations share one attempt. Suspends.
   //   DATA_LOSS            The program would misread the stored values.
-  //   FAILED_PRECONDITION  An index does not fit the state.
+  //   FAILED_PRECONDITION  An index does not fit the state, or the store is incomplete or outdated.
   //   UNAVAILABLE          The store does not answer.
   Status Await(const RecordValue& value, const GrainOptions& options, System& system);
 
@@ -52,7 +57,9 @@ class KindRegistration : public std::enable_shared_from_this<KindRegistration> {
   using Callback = std::function<void(StatusOr<bool>)>;
 
   void Begin(const KindRelease& release, WallTime now, Duration timeout);
+  void Enter(const KindRelease& release, WallTime now, Duration timeout);
   void End(const KindRelease& release, const StatusOr<KindDescription>& stored);
+  void Answer(const Status& status);
   Status BeginUpkeep(const ValueType& type, System& system);
   void SetUnique(const Status& state);
 
@@ -60,6 +67,7 @@ class KindRegistration : public std::enable_shared_from_this<KindRegistration> {
   const DescriptionPlace place_;
   KindTables* const tables_;
   const WireTable* const wire_;
+  const bool checks_store_;
   const bool shares_json_ = tables_ != nullptr && tables_->is_shared();
   std::atomic<bool> is_ready_ = false;
   std::atomic<Time> announced_until_ = Time::min();

@@ -11,8 +11,6 @@ namespace {
 // The notes of `quern restore` begin with a number. That command has also deleted what an import does not write.
 constexpr char kImportNoteStart[] = "an import of ";
 
-GrainId ImportNoteId() { return {kStoreKind, "restoring"}; }
-
 // The catalog of global grains changes records, but passes this one on.
 bool KeepsImportNote(StateCatalog& catalog) {
   const bool is_front = dynamic_cast<StateCatalog*>(&catalog.store()) != &catalog;
@@ -20,6 +18,8 @@ bool KeepsImportNote(StateCatalog& catalog) {
 }
 
 }  // namespace
+
+GrainId ImportNoteId() { return {kStoreKind, "restoring"}; }
 
 bool KeepsNotes(StateCatalog& catalog) {
   const auto* const target = dynamic_cast<RestoreTarget*>(&catalog);

@@ -1,5 +1,5 @@
 // The record `quern.store/restoring` says that an import has begun to change a store, and has not finished. Nodes do
-// not start on such a store. For a single thread, which all functions block.
+// not start on such a store, and a System without a node activates no grain in it. For a single thread, which all functions block.
 
 #ifndef QUERN_RUNTIME_SRC_STATE_IMPORT_NOTE_H_
 #define QUERN_RUNTIME_SRC_STATE_IMPORT_NOTE_H_
@@ -11,6 +11,8 @@
 #include "quern/runtime/state_transfer.h"
 
 namespace quern::internal {
+
+GrainId ImportNoteId();
 
 // Returns true for SQLite, PostgreSQL and control planes. Another catalog may ignore kinds, or change records.
 bool KeepsNotes(StateCatalog& catalog);

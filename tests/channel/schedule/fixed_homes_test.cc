@@ -34,8 +34,7 @@ class FixedHomeSchedulesTest : public ::testing::Test {
     cluster_.emplace(testing::TestClusterOptions{
         .nodes = 2,
         .kinds = {KindOf<Diary>(),
-                  KindOf<Diary>(
-                      {.kind = "local", .placement = {.scope = GrainScope::kDatacenter}}),
+                  KindOf<Diary>({.kind = "local", .placement = {.scope = GrainScope::kDatacenter}}),
                   KindOf<Diary>({.kind = "global", .placement = {.scope = GrainScope::kGlobal}})},
         .configure = configure,
         .datacenters = datacenters_});
