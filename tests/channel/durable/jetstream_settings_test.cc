@@ -152,6 +152,24 @@ TEST_F(JetStreamSettingsTest, AnEditThatWouldLoseJobsIsNoticedOnTheSameConnectio
   EXPECT_THAT(Enqueue("job"), StatusIs(Code::kFailedPrecondition, HasSubstr("max age")));
 }
 
+TEST_F(JetStreamSettingsTest, AStreamThatVanishesOrGoesBackIsRefusedUntilANewStoreIsOpened) {
+  Depth();  // the queue is open, and this store has seen no job in it
+  ASSERT_THAT(Append("t", "record"), IsOk());
+  operator_.Ask("STREAM.DELETE." + layout_.Jobs(queue_).name);
+  operator_.Ask("STREAM.DELETE." + layout_.Records(log_).name);
+  operator_.Add(layout_.Records(log_).request, "");
+  server_.KillAndAwaitRestart();
+
+  EXPECT_THAT(Call<StatusOr<QueueDepth>>(&DurableStore::Depth, queue_, kPatience).status(),
+              StatusIs(Code::kDataLoss, HasSubstr("has vanished")));
+  EXPECT_THAT(Enqueue("job"), StatusIs(Code::kDataLoss, HasSubstr("restart the program")));
+  EXPECT_THAT(Append("t", "record"), StatusIs(Code::kDataLoss, HasSubstr("has gone back")));
+  EXPECT_THAT(logged_.Text(), HasSubstr("has vanished"));
+
+  UseJetStream(server_.url());
+  EXPECT_THAT(UseAll(), IsOk());
+}
+
 TEST_F(JetStreamSettingsTest, AWorkerUndoesEditsOfItsConsumer) {
   ASSERT_THAT(Enqueue("job"), IsOk());
   const std::string stream = layout_.Jobs(queue_).name;

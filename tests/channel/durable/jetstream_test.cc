@@ -271,7 +271,7 @@ TEST_F(JetStreamStoreTest, ChannelsAndTopicsSurviveARestartAndSayWhenTheServerIs
 
 TEST_F(JetStreamStoreTest, AnOpenChannelRecoversAfterItsStoreHasLostWrites) {
   cluster::NatsTestServer server;
-  UseJetStream(server.url());
+  AcceptLossesOf(server.url());
   Channels channels;
   channels.SetDurableStore(store_);
   const auto jobs = channels.Send<int>("jobs", {.delivery = DeliveryMode::kDurable}).value();
@@ -302,7 +302,7 @@ TEST_F(JetStreamStoreTest, AnOpenChannelRecoversAfterItsStoreHasLostWrites) {
 
 TEST_F(JetStreamStoreTest, AReaderGoesBackOnlyIfTheLogHasLostItsRecords) {
   cluster::NatsTestServer server;
-  UseJetStream(server.url());
+  AcceptLossesOf(server.url());
   for (const char* value : {"a", "b", "c"}) ASSERT_THAT(Append("t", value), IsOk());
   ASSERT_THAT(ReadAll("t"), ElementsAre("a", "b", "c"));
   ASSERT_THAT(ReadAll("other"), IsEmpty());
@@ -324,7 +324,7 @@ TEST_F(JetStreamStoreTest, AReaderGoesBackOnlyIfTheLogHasLostItsRecords) {
 
 TEST_F(JetStreamStoreTest, ASubscriberGetsTheMessagesOfALogThatBeganAgain) {
   cluster::NatsTestServer server;
-  UseJetStream(server.url());
+  AcceptLossesOf(server.url());
   Topics topics;
   ASSERT_THAT(topics.SetDurableStore(store_, log_), IsOk());
   const auto publish = [&](int value) {
@@ -368,7 +368,7 @@ TEST_F(JetStreamStoreTest, ANamedSubscriberWhosePositionIsBeyondTheLogBeginsAtIt
 
 TEST_F(JetStreamStoreTest, AVerdictOnALostJobSparesTheJobThatHasItsSequenceNow) {
   cluster::NatsTestServer server;
-  UseJetStream(server.url());
+  AcceptLossesOf(server.url());
   queue_.visibility = 1h;
   const auto take_two = [&] {
     EXPECT_THAT(Enqueue("small"), IsOk());

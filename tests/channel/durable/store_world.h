@@ -14,6 +14,7 @@
 #include <gtest/gtest.h>
 
 #include "../../cluster/nats_test_server.h"
+#include "quern/channel/internal/stream_witness.h"
 #include "quern/channel/jetstream_store.h"
 #include "quern/channel/memory_durable_store.h"
 #include "quern/testing/status_matchers.h"
@@ -28,6 +29,15 @@ using ::testing::AllOf, ::testing::ElementsAre, ::testing::HasSubstr, ::testing:
 using testing::IsOk, testing::IsOkAndHolds, testing::StatusIs;
 
 inline constexpr Duration kPatience = std::chrono::seconds(20);
+
+// Answers as the witness of a node does once a loss is accepted.
+struct AcceptingWitness : StreamWitness {
+  void Recall(std::string, std::function<void(StatusOr<uint64_t>)> done) override {
+    done(uint64_t{0});
+  }
+  void NoteSequence(const std::string&, uint64_t) override {}
+  void NoteLoss(std::string, uint64_t, std::string) override {}
+};
 
 class StoreWorld {
  public:
@@ -44,6 +54,12 @@ class StoreWorld {
   }
   void UseJetStream(const std::string& url) {
     store_ = JetStreamStore({.url = url, .logger = &NullLogger()}).value();
+  }
+  void AcceptLossesOf(const std::string& url) {
+    store_ =
+        JetStreamStore(
+            {.url = url, .logger = &NullLogger(), .witness = std::make_shared<AcceptingWitness>()})
+            .value();
   }
 
   template <typename Result>

@@ -135,6 +135,7 @@ void Calls::Created(const Resource& resource, const Answer& answer) {
     prepared_[resource.request] = {
         answer.replicas, resource.use.has_value() ? clock_.Now() + kSettingsAgeMax : kNever};
     refused_.erase(resource.name);
+    if (resource.use.has_value()) losses_.NoteStream(resource.name, answer.last_sequence);
   }
   if (result.ok() && is_new && answer.clustered && answer.replicas == 1) {
     logger_.Log(LogLevel::kWarn,
@@ -142,7 +143,8 @@ void Calls::Created(const Resource& resource, const Answer& answer) {
                 "run `quern replicas`",
                 {{"stream", resource.name}});
   }
-  if (NeedsOperator(result)) LogRefusal(resource.name, result);
+  const bool is_unlogged_loss = absl::IsDataLoss(result) && !losses_.has_witness();
+  if (NeedsOperator(result) || is_unlogged_loss) LogRefusal(resource.name, result);
   const auto waiting = preparing_.extract(resource.request);
   for (const std::weak_ptr<Call>& weak : waiting.mapped()) {
     const CallPtr call = weak.lock();

@@ -21,7 +21,7 @@ class LossCheck {
  public:
   using OnAnswer = std::function<void(const Answer&)>;
 
-  // Without a witness, every stream passes.
+  // Without a witness, it compares with what it has seen itself, and a loss lasts as long as this object.
   LossCheck(cluster::NatsClient& client, const Clock& clock,
             std::shared_ptr<durable::StreamWitness> witness);
 
@@ -32,6 +32,11 @@ class LossCheck {
 
   // Takes the subject of an acknowledged write, and its sequence.
   void NoteWrite(const std::string& subject, uint64_t sequence);
+
+  // Takes a stream that was found or created, and its last sequence.
+  void NoteStream(const std::string& stream, uint64_t sequence);
+
+  bool has_witness() const { return witness_ != nullptr; }
 
   // Drops later answers of the witness.
   void Close();
@@ -44,12 +49,22 @@ class LossCheck {
     Time last_seen;
   };
 
+  struct Seen {
+    uint64_t sequence = 0;
+    Status loss;
+  };
+
+  void RunAlone(const std::string& stream, const std::function<void(OnAnswer)>& describe,
+                OnAnswer then);
   Status Judge(const std::string& stream, uint64_t recalled, const Answer& found);
+  void NoteSequence(const std::string& stream, uint64_t sequence);
+  void NoteLoss(const std::string& stream, uint64_t recalled, const std::string& sign);
 
   const Clock& clock_;
   const std::shared_ptr<durable::StreamWitness> witness_;
   const std::shared_ptr<Loop> loop_;  // shared with the callbacks of the witness
   std::map<std::string, Doubt> doubts_;
+  std::map<std::string, Seen> seen_;  // only without a witness
 };
 
 }  // namespace quern::jetstream
