@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include <absl/strings/str_cat.h>
+#include <xxhash.h>
 
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/internal/topic_pattern.h"
@@ -55,6 +56,26 @@ Status Overtaken(const std::string& name) {
   return absl::DataLossError(absl::StrCat(
       "the log has removed messages that the subscription ", durable::Quote(name),
       " had not come to: to continue with what is left, subscribe with Replay::FromStart() after: ",
+      durable::DropCommand(name)));
+}
+
+TypeNote TypeNoteOf(const NameUse& use, const std::string& type) {
+  constexpr uint64_t kBase = uint64_t{1} << 62;
+  TypeNote note{
+      absl::StrCat("quern.type.", absl::Hex(XXH3_64bits(use.name.data(), use.name.size()))),
+      kBase + XXH3_64bits(type.data(), type.size()) % kBase};
+  for (TopicPattern rest = use.pattern; !rest.empty();) {
+    if (rest.TakeLevel().kind != TopicPattern::Kind::kLiteral) note.is_needed = true;
+  }
+  return note;
+}
+
+Status OtherTypeOfName(const std::string& name, const std::string& type) {
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the subscription ", durable::Quote(name), " has read another type than ",
+      durable::Quote(type),
+      ", so it would skip the unread messages of that type and the earlier ones of this: use a new "
+      "name with a replay, and when the former type has been read, run: ",
       durable::DropCommand(name)));
 }
 

@@ -5,6 +5,7 @@
 #ifndef QUERN_CHANNEL_SRC_TOPIC_NAME_CHECK_H_
 #define QUERN_CHANNEL_SRC_TOPIC_NAME_CHECK_H_
 
+#include <cstdint>
 #include <string>
 
 #include "quern/channel/durable_store.h"
@@ -28,6 +29,18 @@ Status CheckContinues(const NameUse& use, const LogSpec& log, const StatusOr<Sto
 
 // Returns that DATA_LOSS.
 Status Overtaken(const std::string& name);
+
+// A pattern with wildcards passes over messages of other types, so a name with one is bound to its type. The
+// note of that is a position under a derived name, which every store keeps. It lies far beyond the end of the log.
+struct TypeNote {
+  std::string name;
+  uint64_t value = 0;
+  bool is_needed = false;
+};
+TypeNote TypeNoteOf(const NameUse& use, const std::string& type);
+
+// Returns the FAILED_PRECONDITION for a name whose note is that of another type.
+Status OtherTypeOfName(const std::string& name, const std::string& type);
 
 }  // namespace quern::topic
 

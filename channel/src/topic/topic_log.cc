@@ -8,7 +8,6 @@
 
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/topic_limits.h"
-#include "topic/name_check.h"
 
 namespace quern::topic {
 namespace {
@@ -58,6 +57,9 @@ Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
                            const SubscriptionOptions& options, ClaimName claim_name, bool resumes) {
   if (!AwaitRelease(options.name)) return NameTaken(options.name);
   const NameUse use{options.name, subscription->interest().pattern, options.widened_from};
+  const TypeNote note = TypeNoteOf(use, subscription->interest().type);
+  const StatusOr<bool> lacks_note = CheckType(use.name, subscription->interest().type, note);
+  if (!lacks_note.ok()) return lacks_note.status();
   StatusOr<LogReader::Start> start = FindStart(options, use.pattern);
   if (!start.ok()) return start.status();
   if (!options.name.empty()) {
@@ -67,6 +69,8 @@ Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
       store.List(QueryOfName(log_, options.name), kCallTimeout, std::move(done));
     });
     if (Status fit = CheckContinues(use, log_, listing, now); !fit.ok()) return fit;
+    if (Status noted = *lacks_note ? Save(note.name, note.value) : Status(); !noted.ok())
+      return noted;
     start->widened_from = options.widened_from;
     start->ends_at_gap = !listing.ok() && log_.protect_names_for != Duration::zero();
   }
@@ -84,6 +88,33 @@ Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
   return tasks_.Add(reader);
 }
 
+StatusOr<uint64_t> TopicLog::Load(const std::string& name) {
+  return tasks_.Call<StatusOr<uint64_t>>([&](DurableStore& store, auto done) {
+    store.LoadPosition(log_, name, kCallTimeout, std::move(done));
+  });
+}
+
+Status TopicLog::Save(const std::string& name, uint64_t position) {
+  return tasks_.Call<Status>([&](DurableStore& store, auto done) {
+    store.SavePosition(log_, name, position, kCallTimeout, std::move(done));
+  });
+}
+
+// The note of a dropped name is cleared before the name gets a position again.
+StatusOr<bool> TopicLog::CheckType(const std::string& name, const std::string& type,
+                                   const TypeNote& note) {
+  if (name.empty()) return false;
+  const StatusOr<uint64_t> noted = Load(note.name);
+  if (!noted.ok()) return noted.status();
+  if (*noted == note.value) return false;
+  if (*noted == 0) return note.is_needed;
+  const StatusOr<uint64_t> position = Load(name);
+  if (!position.ok()) return position.status();
+  if (*position != 0) return OtherTypeOfName(name, type);
+  if (Status cleared = Save(note.name, 0); !cleared.ok()) return cleared;
+  return note.is_needed;
+}
+
 // The subscription of an actor ends a moment after Unsubscribe(), or after the actor's stop. A reader
 // that was just closed saves its last position first.
 bool TopicLog::AwaitRelease(const std::string& name) {
@@ -96,9 +127,7 @@ bool TopicLog::AwaitRelease(const std::string& name) {
 
 // The position 0 stands for none. The claim shows that no other node reads, which would save it again.
 Status TopicLog::Drop(const std::string& name, const ClaimName& claim_name) {
-  const auto saved = tasks_.Call<StatusOr<uint64_t>>([&](DurableStore& store, auto done) {
-    store.LoadPosition(log_, name, kCallTimeout, std::move(done));
-  });
+  const StatusOr<uint64_t> saved = Load(name);
   if (!saved.ok()) return saved.status();
   const std::string title = "the subscription " + durable::Quote(name);
   if (*saved == 0) return absl::NotFoundError(title + " has no position in this log");
@@ -117,9 +146,7 @@ Status TopicLog::Drop(const std::string& name, const ClaimName& claim_name) {
     return absl::FailedPreconditionError(
         title + " is open, or its lock cannot be taken now: end its subscribers, and try again");
   }
-  const auto dropped = tasks_.Call<Status>([&](DurableStore& store, auto done) {
-    store.SavePosition(log_, name, 0, kCallTimeout, std::move(done));
-  });
+  const Status dropped = Save(name, 0);
   guard_->NoteSubscription();
   return dropped;
 }
@@ -132,9 +159,7 @@ StatusOr<uint64_t> TopicLog::Resume(uint64_t saved, const SubscriptionOptions& o
   });
   if (!end.ok()) return end.status();
   if (saved <= *end) return saved;
-  const auto reset = tasks_.Call<Status>([&](DurableStore& store, auto done) {
-    store.SavePosition(log_, options.name, 1, kCallTimeout, std::move(done));
-  });
+  const Status reset = Save(options.name, 1);
   if (!reset.ok()) return reset;
   return 1;
 }
@@ -155,9 +180,7 @@ StatusOr<LogReader::Start> TopicLog::FindStart(const SubscriptionOptions& option
     return LogReader::Start{.log = log_, .name = options.name, .from = *from};
   };
   if (!options.name.empty()) {
-    const auto saved = tasks_.Call<StatusOr<uint64_t>>([&](DurableStore& store, auto done) {
-      store.LoadPosition(log_, options.name, kCallTimeout, std::move(done));
-    });
+    const StatusOr<uint64_t> saved = Load(options.name);
     if (!saved.ok()) return saved.status();
     if (*saved != 0) return start_at(Resume(*saved, options));
   }

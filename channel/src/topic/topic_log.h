@@ -15,6 +15,7 @@
 #include "durable/store_task.h"
 #include "topic/log_guard.h"
 #include "topic/log_reader.h"
+#include "topic/name_check.h"
 
 namespace quern::topic {
 
@@ -42,6 +43,10 @@ class TopicLog {
   std::shared_ptr<LogReader> Named(const std::string& name);
   // Returns false if this hub still has a reader with this name after a wait.
   bool AwaitRelease(const std::string& name);
+  StatusOr<uint64_t> Load(const std::string& name);
+  Status Save(const std::string& name, uint64_t position);
+  // Returns true if the note has yet to be saved, or the refusal of a name that has read another type.
+  StatusOr<bool> CheckType(const std::string& name, const std::string& type, const TypeNote& note);
   StatusOr<uint64_t> Resume(uint64_t saved, const SubscriptionOptions& options);
   bool IsFuture(WallTime time);
   StatusOr<LogReader::Start> FindStart(const SubscriptionOptions& options,

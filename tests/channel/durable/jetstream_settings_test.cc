@@ -131,6 +131,28 @@ TEST_F(JetStreamSettingsTest, TheMaxAgeOfALogIsTakenOverAndANameThatItHasOvertak
   EXPECT_THAT(topics.Subscribe<int>("t", {.name = "audit"}).status(), IsOk());
 }
 
+TEST_F(JetStreamSettingsTest, ANameWithWildcardsIsRefusedAnotherTypeUntilItIsDropped) {
+  // The position has no note of its type, as one of an earlier version.
+  ASSERT_THAT(
+      Call<Status>(&DurableStore::SaveSubscriber, log_, LogPosition{"audit", 1, "t.*"}, kPatience),
+      IsOk());
+  Topics topics;
+  ASSERT_THAT(topics.SetDurableStore(store_, log_), IsOk());
+  const SubscriptionOptions audit{.name = "audit"};
+  ASSERT_THAT(topics.Subscribe<int>("t.*", audit).status(), IsOk());
+  ASSERT_THAT(topics.Publish("t.a", 7, {.timeout = kPatience, .durable = true}), IsOk());
+
+  for (const char* pattern : {"t.*", "t.b"}) {
+    EXPECT_THAT(topics.Subscribe<std::string>(pattern, audit).status(),
+                StatusIs(Code::kFailedPrecondition, HasSubstr("another type")));
+  }
+
+  EXPECT_EQ(topics.Subscribe<int>("t.*", audit).value().Receive(kPatience).value().value, 7);
+  ASSERT_THAT(topics.DropSubscription("audit"), IsOk());
+  EXPECT_THAT(topics.Subscribe<std::string>("t.*", audit).status(), IsOk());
+  EXPECT_THAT(topics.Subscribe<int>("t.*", audit).status(), StatusIs(Code::kFailedPrecondition));
+}
+
 TEST_F(JetStreamSettingsTest, ARefusedStreamIsLoggedAndUsedOnceItIsEdited) {
   Add("jobs", R"("discard":"old")");
   ASSERT_THAT(Enqueue("job"), StatusIs(Code::kFailedPrecondition));
