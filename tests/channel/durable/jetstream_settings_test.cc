@@ -243,6 +243,53 @@ TEST_F(JetStreamSettingsTest, AReaderThatGetsNoConsumerIsLogged) {
   EXPECT_THAT(logged_.Text(), HasSubstr("max_consumers"));
 }
 
+class JetStreamDomainsTest : public ::testing::Test, public StoreWorld {
+ protected:
+  ~JetStreamDomainsTest() override { store_.reset(); }
+
+  std::unique_ptr<cluster::NatsServer> Start(const std::string& domain, const std::string& leafs) {
+    const std::string program = folder_.path() + "/" + domain;
+    std::ofstream(program + ".conf")
+        << "jetstream { domain: " << domain << " }\nleafnodes { " << leafs << " }\n";
+    std::ofstream(program) << "#!/bin/sh\nexec '" << cluster::NatsServer::Program().value()
+                           << R"(' "$@" -c "$0.conf")" << "\n";
+    std::filesystem::permissions(program, std::filesystem::perms::owner_all);
+    return cluster::NatsServer::Start({.data_folder = program + "-data",
+                                       .name = domain,
+                                       .program = program,
+                                       .sync_always = false,
+                                       .insecure = true})
+        .value();
+  }
+
+  const TempFolder folder_;
+  // A server that has ended leaves a free port.
+  const std::string link_ =
+      "127.0.0.1:" + std::to_string(cluster::NatsTestServer().server().port());
+  const std::unique_ptr<cluster::NatsServer> hub_ = Start("hub", "listen: \"" + link_ + "\"");
+  const std::unique_ptr<cluster::NatsServer> leaf_ =
+      Start("leaf", "remotes: [{url: \"nats://" + link_ + "\"}]");
+};
+
+TEST_F(JetStreamDomainsTest, AQueueThatAnotherDomainHasIsRefused) {
+  // Until the link is up, neither domain sees the other.
+  Status second;
+  for (const Time end = SystemClock().Now() + kPatience;
+       second.ok() && SystemClock().Now() < end;) {
+    queue_.name = std::to_string((end - SystemClock().Now()).count());
+    UseJetStream(hub_->url());
+    ASSERT_THAT(Enqueue("first"), IsOk());
+    UseJetStream(leaf_->url());
+    second = Enqueue("second").status();
+  }
+
+  EXPECT_THAT(second, StatusIs(Code::kFailedPrecondition, HasSubstr("another JetStream domain")));
+  store_ = JetStreamStore({.url = leaf_->url(), .cluster = "other"}).value();
+  EXPECT_THAT(Enqueue("third"), IsOk());
+  UseJetStream(hub_->url());
+  EXPECT_EQ(Depth().jobs, 1);
+}
+
 class JetStreamAccountTest : public ::testing::Test, public StoreWorld {
  protected:
   ~JetStreamAccountTest() override { store_.reset(); }

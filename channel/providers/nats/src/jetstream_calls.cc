@@ -100,14 +100,36 @@ void Calls::Attempt(const CallPtr& call) {
 // A stream that exists is used as it is, or refused. It is looked up first, because a server checks
 // the user's permissions and the account's limits before it looks for the name (server/jetstream_api.go,
 // jsStreamCreateRequest). A consumer is created first, because that also corrects one that exists.
-void Calls::Prepare(const Resource& resource) {
+void Calls::Prepare(const Resource& resource, bool suspects_twin) {
   if (!resource.use.has_value()) return Create(resource, std::nullopt);
   const auto describe = [=, this](OnAnswer then) {
     Send({resource.info}, kRequestTimeout, std::move(then));
   };
   losses_.Run(resource.name, describe, [=, this](const Answer& found) {
+    if (found.error_code == kNoStreamFound) return CreateUnlessTwin(resource, suspects_twin);
     FindsNothing(found) ? Create(resource, replicas_.First()) : Created(resource, found);
   });
+}
+
+// A leaf link hides the API of another domain, but passes on the subjects of its streams (server/leafnode.go,
+// addLeafNodeConnection). A stream answers a message that expects another one, and does not store it. The first
+// answer may be from a stream that another process is just creating here.
+void Calls::CreateUnlessTwin(const Resource& stream, bool suspects_twin) {
+  const auto probed = [=, this](StatusOr<std::string_view> text) {
+    if (ParseAnswer(text.value_or("")).error_code != kOtherStreamExpected)
+      return Create(stream, replicas_.First());
+    if (!suspects_twin) {
+      client_.After(kTwinProbeTime, [=, this] { Prepare(stream, /*suspects_twin=*/true); });
+      return;
+    }
+    Answer refusal;
+    refusal.error = absl::FailedPreconditionError(
+        "another JetStream domain of this account has the stream " + stream.name +
+        ", so both would store each record: give this cluster another name or account");
+    Created(stream, refusal);
+  };
+  client_.Request(stream.name + ".job", {{"Nats-Expected-Stream", "none"}}, "", kTwinProbeTime,
+                  probed);
 }
 
 // After a refusal the resource may exist all the same, also because another process was faster.

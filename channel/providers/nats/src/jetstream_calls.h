@@ -109,7 +109,8 @@ class Calls {
   };
 
   void Attempt(const CallPtr& call);
-  void Prepare(const Resource& resource);
+  void Prepare(const Resource& resource, bool suspects_twin = false);
+  void CreateUnlessTwin(const Resource& stream, bool suspects_twin);
   void Create(const Resource& resource, std::optional<int> replicas);  // a consumer has none
   void Created(const Resource& resource, const Answer& answer);
   void LogRefusal(const std::string& stream, const Status& why);

@@ -99,6 +99,7 @@ inline constexpr int kStoreFull = 10023;
 inline constexpr int kNotStored = 10077;
 inline constexpr int kNoMessageFound = 10037;
 inline constexpr int kNoStreamFound = 10059;
+inline constexpr int kOtherStreamExpected = 10060;
 inline constexpr int kMaxBytesRequired = 10113;
 
 // The fields that Quern reads in any answer of the server. Missing ones are 0 or empty.

@@ -22,6 +22,10 @@ inline constexpr Duration kSettingsAgeMax = std::chrono::seconds(5);
 // waits meanwhile.
 inline constexpr Duration kThirdServerGrace = std::chrono::seconds(1);
 
+// Before a stream is created, one of its name in another domain gets this long to answer. Without a
+// subscriber to its subjects, there is no wait.
+inline constexpr Duration kTwinProbeTime = std::chrono::milliseconds(500);
+
 // The wait of one pull. Without one, a pull could stay at the server for ever. The upper bound is
 // the time after which a pull is repeated that a server has lost.
 inline constexpr Duration kPullWaitMin = std::chrono::milliseconds(20);
