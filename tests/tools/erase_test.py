@@ -97,7 +97,8 @@ class EraseTest(BackupTest):
         with self.node(self.data(), ADMIN_WRITABLE="no"):
             self.assertIn("QUERN_ADMIN_WRITABLE", self.quern("erase", "customer/7", code=1))
 
-    def test_a_former_holder_loses_its_copy(self):
+    def test_a_former_holder_loses_its_copy_and_a_restore_does_not_bring_it_back(self):
+        older = self.data("older.backup")
         ports = {name: f"127.0.0.1:{free_port()}" for name in ("west", "east")}
         west, east = (("--admin", port) for port in ports.values())
 
@@ -115,11 +116,35 @@ class EraseTest(BackupTest):
             self.quern("drain", "dc", "west", *east)
             until("the new holder", lambda: run("state", "cart/c", *east).returncode == 0)
             self.assertTrue(west_has_a_copy())
+            self.quern("backup", older, "--from", SERVERS.nats(), "--datacenter", "west", "--allow-inconsistent")
 
             self.quern("erase", "mirrored-cart/c", *east)
 
             self.assertFalse(west_has_a_copy())
             self.assertEqual(first.do("cart", 1), "6 1")
+
+        for _ in range(2):
+            self.quern("restore", older, "--to", SERVERS.nats(), "--datacenter", "west", "--replace")
+            self.assertFalse(west_has_a_copy())
+
+    def test_a_restore_of_a_datacenter_leaves_out_the_parked_messages_of_a_global_grain(self):
+        store, west = SERVERS.nats(), ("--datacenter", "west")
+        variables = {"DATACENTER": "west", "GLOBAL_CONTROL_PLANE": SERVERS.nats("global")}
+        with self.node(store, **variables) as bank:
+            for key in (7, 8, 9):
+                self.move(key, STREET)
+            self.quern("erase", "customer/9")
+            for key in (7, 8, 9):
+                bank.do("park", key)
+            self.quern("backup", self.file, "--from", store, *west, "--allow-inconsistent")
+            self.quern("erase", "customer/7")
+
+        for _ in range(2):
+            self.quern("restore", self.file, "--to", store, *west, "--replace")
+
+        with self.node(store, **variables):
+            for key, count in ((7, 0), (8, 2), (9, 2)):
+                self.assertIn(f"and {count} parked messages", self.quern("erase", f"customer/{key}"))
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@
 #include "quern/runtime/internal/restore_target.h"
 #include "quern/runtime/internal/row_store.h"
 #include "quern/runtime/internal/state_row.h"
+#include "state/home_record.h"
 #include "tools/output/text.h"
 
 namespace quern::tools {
@@ -72,7 +73,8 @@ Status Store::Replace(StateCatalog& through, const RecordSource& states) {
         KeepsHistory().ok() ? visit(quern::internal::RecordOfPart({})) : Status();
     if (!emptied.ok()) return emptied;
     return ForEach([&](const StoredState& old) {
-      const bool is_erased = quern::internal::LastErasureOf(old.snapshot) != 0;
+      const bool is_erased =
+          quern::internal::LastErasureOf(old.snapshot) != 0 && !datacenter::IsWorkingCopy(old.id);
       return is_erased ? absl::OkStatus() : visit({.id = old.id, .exists = false});
     });
   };

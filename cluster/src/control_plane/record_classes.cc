@@ -70,6 +70,7 @@ constexpr RecordClass kClasses[] = {
     {Place::kKind, "quern.eager.", "the note of an eager grain", Backup::kState},
     {Place::kKind, "quern.producer", "the messages of a producer", Backup::kState},
     {Place::kKind, "quern.mirror", "the note that grains are mirrored", Backup::kState},
+    {Place::kKind, "quern.mirror.erased.", "a datacenter's note of an erasure", Backup::kState},
     {Place::kKind, "quern.mirror.", "the working copy of a mirrored grain", Backup::kState},
     {Place::kKind, "quern.runs", "the count of runs"},
 

@@ -1,5 +1,9 @@
 #include "state/copy_eraser.h"
 
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+
 #include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/scrub.h"
 #include "state/home_record.h"
@@ -9,6 +13,7 @@ namespace quern::datacenter {
 // Another datacenter claims with the lowest epoch of the term. So it fences no activation, and is refused
 // if the home has come here since.
 void CopyEraser::Start(bool is_mirrored, const Done& done) const {
+  if (request_.epoch.home_term == 0) return WriteNote(done);
   if (!request_.is_owner) {
     return ClearWorkingCopy(
         context_.executor->Wrap<Status>([self = *this, done](const Status& cleared) {
@@ -20,6 +25,27 @@ void CopyEraser::Start(bool is_mirrored, const Done& done) const {
   });
   // A kind that is not mirrored may have been.
   is_mirrored ? queue_.Flush(request_.epoch.home_term, then) : ClearWorkingCopy(then);
+}
+
+// Its mark rises like that of an erased record. A save is refused if another erasure has written meanwhile.
+void CopyEraser::WriteNote(const Done& done) const {
+  const auto saved = [self = *this, done](const StatusOr<StateClaim>& claim) {
+    const bool repeats = absl::IsAborted(claim.status()) && self.Left() > Duration::zero();
+    repeats ? self.WriteNote(done) : done(claim.status());
+  };
+  const auto claimed = [self = *this, done, saved](const StatusOr<ClaimedState>& note) {
+    if (!note.ok()) return done(note.status());
+    const int64_t seconds =
+        self.context_.options.clock->WallNow().time_since_epoch() / std::chrono::seconds(1);
+    const uint64_t erasure = std::max(quern::internal::LastErasureOf(note->snapshot) + 1,
+                                      static_cast<uint64_t>(std::max<int64_t>(seconds, 0)));
+    const quern::internal::RecordContent content{.value = {true, 1, self.request_.id.kind},
+                                                 .erased = erasure};
+    self.own().Save(note->claim, quern::internal::EncodeRecord(content), self.Left(),
+                    self.context_.executor->Wrap<StatusOr<StateClaim>>(saved));
+  };
+  own().Claim(ErasureNoteOf(request_.id), Epoch{.counter = 1}, Left(),
+              context_.executor->Wrap<StatusOr<ClaimedState>>(claimed));
 }
 
 void CopyEraser::ClearWorkingCopy(const Done& done) const {

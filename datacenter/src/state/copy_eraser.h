@@ -26,10 +26,11 @@ class CopyEraser {
         request_(std::move(request)),
         stores_(std::move(stores)) {}
 
-  // Calls `done` once, on any thread.
+  // Calls `done` once, on any thread. A request without a term only writes the note of the erasure.
   void Start(bool is_mirrored, const Done& done) const;
 
  private:
+  void WriteNote(const Done& done) const;
   void ClearWorkingCopy(const Done& done) const;
   void FindFormerRecord(const Done& done) const;
   void EmptyFormerRecord(const Epoch& epoch, const Done& done) const;

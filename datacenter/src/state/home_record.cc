@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "quern/datacenter/home_state_limits.h"
+#include "quern/runtime/internal/named_kind.h"
 
 namespace quern::datacenter {
 namespace {
@@ -18,6 +19,10 @@ constexpr char kSavedCounter[] = "quern.home.v3";
 constexpr char kSavedRevision[] = "quern.home.v4";
 // The kind and the key follow it. The mark's number is the length of the kind.
 constexpr std::string_view kGrain = "quern.home.id:";
+
+// Programs that know no such notes treat them as working copies: they back them up, and keep them out of the
+// global store.
+constexpr std::string_view kErasureNotePrefix = "quern.mirror.erased.";
 
 constexpr size_t kMarkBytes = 16;     // of an encoded mark, without its source
 constexpr size_t kFormatBytes = 256;  // of the marks of a global record
@@ -106,6 +111,22 @@ GrainId WorkingCopyOf(const GrainId& id) {
     copy.key = std::to_string(hash) + "-" + std::to_string(StableHash(id, 1));
   }
   return copy;
+}
+
+bool IsWorkingCopy(const GrainId& record) {
+  return record.kind.starts_with(kMirrorKind) && record.kind != kMirrorKind &&
+         !record.kind.starts_with(kErasureNotePrefix);
+}
+
+GrainId ErasureNoteOf(const GrainId& id) {
+  return GrainId(quern::internal::DerivedKind(kErasureNotePrefix, id.kind), id.key);
+}
+
+// An import may leave a note without its data, which only matter if a hash stands for the kind.
+std::optional<GrainId> GrainOfErasureNote(const GrainId& record, std::string_view data) {
+  if (!record.kind.starts_with(kErasureNotePrefix)) return std::nullopt;
+  const std::string_view kind = std::string_view(record.kind).substr(kErasureNotePrefix.size());
+  return GrainId(data.empty() ? kind : data, record.key);
 }
 
 }  // namespace quern::datacenter

@@ -66,6 +66,14 @@ std::string ShardKind(size_t shard);
 
 // Returns the id under which the own store keeps the working copy of a mirrored grain.
 GrainId WorkingCopyOf(const GrainId& id);
+bool IsWorkingCopy(const GrainId& record);
+
+// Returns the id under which the own store notes that a grain was erased. The data of the note are the
+// grain's kind.
+GrainId ErasureNoteOf(const GrainId& id);
+
+// Returns the grain of such a note, and nothing for any other record.
+std::optional<GrainId> GrainOfErasureNote(const GrainId& record, std::string_view data);
 
 }  // namespace quern::datacenter
 

@@ -18,6 +18,7 @@
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/remote_erasures.h"
+#include "quern/runtime/internal/state_copies.h"
 #include "quern/runtime/system.h"
 #include "schedule/shard_protocol.h"
 
@@ -55,6 +56,7 @@ class Erasure {
     Status status = CancelSchedules();
     if (status.ok()) status = DiscardParked();
     if (status.ok()) status = EraseCopies(home_term);
+    if (status.ok()) status = NoteInDatacenter();
     if (!status.ok()) return status;
     return RemoteErasures::Counts{erased_.schedules, erased_.parked_messages};
   }
@@ -103,6 +105,13 @@ class Erasure {
   Status EraseCopies(uint64_t home_term) {
     const Status erased = internal::EraseFormerCopies(system_, id_, home_term, deadline_);
     return erased.ok() ? erased : delivery::Prefixed("remove its copy in this datacenter", erased);
+  }
+
+  // The erased record may be in another store, which a restore of this datacenter does not read.
+  Status NoteInDatacenter() {
+    const Status noted =
+        system_.Service<internal::StateCopies>().Erase({id_, Epoch(), false, deadline_});
+    return noted.ok() ? noted : delivery::Prefixed("note it in this datacenter", noted);
   }
 
   Status EraseElsewhere(const RemoteErasures::Request& request) {
