@@ -57,7 +57,9 @@ void SchedulePort::Update() {
   const absl::MutexLock lock(&mutex_);
   held_ = std::move(held);
   others_.clear();
+  with_shards_.clear();
   for (const DatacenterInfo& info : all) {
+    if (begun_ && HasShards(info)) with_shards_.insert(info.id);
     if (info.id != context_.datacenter) others_[info.id] = info;
   }
   if (closed_ || std::ranges::count(all, context_.datacenter, &DatacenterInfo::id) == 0) return;
@@ -67,6 +69,10 @@ void SchedulePort::Update() {
 void SchedulePort::OnView(const cluster::ViewInfo& view) {
   has_older_shards_ =
       std::ranges::any_of(view.members, HostsShardsWithoutRelays, &cluster::MemberInfo::kinds);
+  const absl::MutexLock lock(&mutex_);
+  own_kinds_.clear();
+  for (const cluster::MemberInfo& member : view.members)
+    own_kinds_.insert(member.kinds.begin(), member.kinds.end());
 }
 
 void SchedulePort::Close() {
@@ -147,6 +153,17 @@ bool SchedulePort::IsHostedInOtherHome(const GrainId& receiver) const {
   const absl::ReaderMutexLock lock(&mutex_);
   const auto found = others_.find(home);
   return found != others_.end() && std::ranges::count(found->second.kinds, receiver.kind) > 0;
+}
+
+std::string SchedulePort::PossibleGlobalHomeOf(const GrainId& receiver) const {
+  const absl::ReaderMutexLock lock(&mutex_);
+  const auto hosts = [&receiver](const auto& other) {
+    return std::ranges::count(other.second.kinds, receiver.kind) > 0;
+  };
+  if (closed_ || own_kinds_.contains(receiver.kind) || std::ranges::any_of(others_, hosts))
+    return "";
+  std::string home = finder_.FixedHomeOf(receiver);
+  return with_shards_.contains(home) ? home : "";
 }
 
 }  // namespace quern::datacenter

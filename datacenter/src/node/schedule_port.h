@@ -45,6 +45,7 @@ class SchedulePort final : public quern::internal::ScheduleHomes,
   // FixedHomes
   StatusOr<std::string> OtherHomeOf(const GrainId& receiver) const override;
   bool IsHostedInOtherHome(const GrainId& receiver) const override;
+  std::string PossibleGlobalHomeOf(const GrainId& receiver) const override;
 
  private:
   void Search(const GrainId& receiver, HomeFinder::IfUnclaimed if_unclaimed, Time deadline,
@@ -62,6 +63,8 @@ class SchedulePort final : public quern::internal::ScheduleHomes,
   mutable absl::Mutex mutex_;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
   std::vector<std::string> held_ ABSL_GUARDED_BY(mutex_);
+  std::set<std::string> with_shards_ ABSL_GUARDED_BY(mutex_);  // homes that may hold schedules
+  std::set<std::string> own_kinds_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, DatacenterInfo> others_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -27,7 +27,7 @@ Forwarder::Forwarder(internal::OwnActivation shard, std::shared_ptr<internal::Sc
       steps_(std::make_shared<AnswerBox<Step>>(shard.system().Grain<ShardApi>(shard.id().key))) {}
 
 bool Forwarder::MayBeElsewhere(const GrainId& receiver) const {
-  if (homes_->MayFollow(receiver)) return true;
+  if (homes_->MayFollow(receiver) || !PossibleGlobalHomeOf(receiver).empty()) return true;
   const StatusOr<std::string> home = FixedHomeOf(receiver);
   return !home.ok() || !home->empty();
 }
@@ -39,6 +39,10 @@ bool Forwarder::ShouldMove(const GrainId& receiver) const {
 
 StatusOr<std::string> Forwarder::FixedHomeOf(const GrainId& receiver) const {
   return fixed_homes_ == nullptr ? std::string() : fixed_homes_->OtherHomeOf(receiver);
+}
+
+std::string Forwarder::PossibleGlobalHomeOf(const GrainId& receiver) const {
+  return fixed_homes_ == nullptr ? std::string() : fixed_homes_->PossibleGlobalHomeOf(receiver);
 }
 
 Ref<ForwardedApi> Forwarder::ShardOf(const std::string& home) const {
@@ -62,13 +66,30 @@ void Forwarder::FindHome(const GrainId& receiver, bool may_claim, Then then) {
 
 void Forwarder::Search(const GrainId& receiver, bool may_claim) {
   const internal::HarmlessCalls harmless;
-  if (!homes_->MayFollow(receiver)) {
-    return steps_->Put({.receiver = receiver, .home = FixedHomeOf(receiver), .is_fixed = true});
-  }
+  if (!homes_->MayFollow(receiver)) return SearchFixed(receiver);
   homes_->Find(receiver, may_claim,
                [steps = steps_, receiver, may_claim](StatusOr<std::string> home) {
                  steps->Put({receiver, std::move(home), may_claim});
                });
+}
+
+// While a kind has no host, schedules in the shard of the home show that the receiver is global.
+void Forwarder::SearchFixed(const GrainId& receiver) {
+  Step step{.receiver = receiver, .home = FixedHomeOf(receiver), .is_fixed = true};
+  const std::string home = PossibleGlobalHomeOf(receiver);
+  if (home.empty()) return steps_->Put(std::move(step));
+  AskThen(ShardOf(home), ListRequest{{receiver.kind, receiver.key}, /*same_receiver=*/true},
+          kForwardTimeout,
+          [steps = steps_, step = std::move(step), home](const StatusOr<Listing>& held) mutable {
+            if (!held.ok()) {
+              step.home =
+                  delivery::Prefixed("look for schedules in the home " + home, held.status());
+            } else if (!held->rows.empty()) {
+              step.home = home;
+              step.is_fixed = false;
+            }
+            steps->Put(std::move(step));
+          });
 }
 
 void Forwarder::Advance() {

@@ -96,8 +96,10 @@ class Forwarder {
 
   bool ShouldMove(const GrainId& receiver) const;
   StatusOr<std::string> FixedHomeOf(const GrainId& receiver) const;
+  std::string PossibleGlobalHomeOf(const GrainId& receiver) const;
   StatusOr<Ref<ForwardedApi>> HolderOf(const Step& step) const;
   void Search(const GrainId& receiver, bool may_claim);
+  void SearchFixed(const GrainId& receiver);
   void Take(Step step);
   void HandOver(const Step& step, Page page);
 

@@ -30,12 +30,15 @@ class FixedHomeSchedulesTest : public ::testing::Test {
       options.system.logger = &NullLogger();
       options.home = rule_;
       if (hosts_.contains(options.datacenter)) options.kinds.push_back(SchedulesKind());
+      if (!hosts_global_) return;
+      options.kinds.push_back(
+          KindOf<Diary>({.kind = "global", .placement = {.scope = GrainScope::kGlobal}}));
     };
     cluster_.emplace(testing::TestClusterOptions{
         .nodes = 2,
         .kinds = {KindOf<Diary>(),
-                  KindOf<Diary>({.kind = "local", .placement = {.scope = GrainScope::kDatacenter}}),
-                  KindOf<Diary>({.kind = "global", .placement = {.scope = GrainScope::kGlobal}})},
+                  KindOf<Diary>(
+                      {.kind = "local", .placement = {.scope = GrainScope::kDatacenter}})},
         .configure = configure,
         .datacenters = datacenters_});
   }
@@ -58,6 +61,7 @@ class FixedHomeSchedulesTest : public ::testing::Test {
   };
   std::vector<std::string> datacenters_ = {"west", "east"};
   std::set<std::string> hosts_ = {"west", "east"};
+  bool hosts_global_ = true;
   std::optional<testing::TestCluster> cluster_;
 };
 
@@ -118,6 +122,28 @@ TEST_F(FixedHomeSchedulesTest, AHomeWithoutHostsIsRefusedIfSeveralOtherDatacente
               StatusIs(absl::StatusCode::kFailedPrecondition));
   EXPECT_THAT(SetSchedule(at(kEast).Grain<DiaryApi>("g", "global"), "x", When::After(1h)),
               StatusIs(absl::StatusCode::kFailedPrecondition));
+}
+
+TEST_F(FixedHomeSchedulesTest, CallsFindTheSchedulesOfAGlobalKindThatHasLostItsHosts) {
+  Start();
+  const auto global = [this](int node) { return at(node).Grain<DiaryApi>("g", "global"); };
+  for (const char* name : {"x", "y"})
+    ASSERT_THAT(SetSchedule(global(kWest), name, When::After(1h)), IsOk());
+  hosts_global_ = false;
+  for (int node = 0; node < cluster_->size(); ++node) {
+    ASSERT_THAT(cluster_->Stop(node), IsOk());
+    cluster_->Restart(node);
+    ASSERT_THAT(cluster_->Settle(), IsOk());
+  }
+  cluster_->RunFor(1min);
+
+  EXPECT_THAT(SetSchedule(global(kEast), "x", When::After(2h)), IsOk());
+  EXPECT_THAT(ListSchedules(global(kEast)), IsOkAndHolds(SizeIs(2)));
+  EXPECT_EQ(CountSchedules(kWest), 2);
+  EXPECT_THAT(CancelSchedule(global(kEast), "x"), IsOk());
+  EXPECT_THAT(CancelSchedule(global(kWest), "y"), IsOk());
+
+  EXPECT_EQ(CountSchedules(kWest) + CountSchedules(kEast), 0);
 }
 
 TEST_F(FixedHomeSchedulesTest, ShardsThatTheRuleTiesToOneDatacenterKeepAllSchedules) {
