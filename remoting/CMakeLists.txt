@@ -85,6 +85,7 @@ quern_cc_library(
     src/network/peers.cc
     src/network/pending_requests.cc
     src/network/probes.cc
+    src/network/renewals.cc
     src/network/send_pacer.cc
   DEPS quern::runtime_base quern::grain_wire
   PRIVATE_DEPS quern::support quern::wire_proto absl::flat_hash_map absl::strings absl::synchronization Boost::headers ${tls_deps}

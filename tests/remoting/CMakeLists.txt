@@ -57,6 +57,7 @@ if(QUERN_BUILD_TLS)
       security/client_hello_test.cc
       security/credentials_test.cc
       security/key_ring_test.cc
+      security/lent_rotation_test.cc
       security/secure_network_test.cc
       security/security_options_test.cc
       security/tls_session_test.cc

@@ -95,7 +95,7 @@ CloseReason Connection::OnFrame(const FrameHeader& header, std::string_view body
   if (header.type == FrameType::kHello) return OnHello(body);
   if (header.type == FrameType::kClose) return OnCloseFrame(body);
   if (header.type == FrameType::kPing) return OnPing(body);
-  if (header.type == FrameType::kPong) return CloseReason::kNone;
+  if (header.type == FrameType::kPong) return OnPong(body);
   if ((header.flags & kFlagCompressed) != 0) return OnCompressedFrame(header.type, body);
   return OnData(header.type, body);
 }
@@ -153,6 +153,24 @@ CloseReason Connection::OnPing(std::string_view body) {
   if (!Parse(body, &ping)) return CloseReason::kMalformedFrame;
   SendPong(ping.token());
   return CloseReason::kNone;
+}
+
+CloseReason Connection::OnPong(std::string_view body) {
+  if (barrier_ == 0) return CloseReason::kNone;
+  wire::v1::Pong pong;
+  if (Parse(body, &pong) && pong.token() >= barrier_) barrier_ = 0;
+  return CloseReason::kNone;
+}
+
+void Connection::SendBarrier() {
+  barrier_ = ping_token_ + 1;
+  if (state_ == State::kOpen) SendPing();
+}
+
+void Connection::SendPing() {
+  wire::v1::Ping ping;
+  ping.set_token(++ping_token_);
+  SendControl(FrameType::kPing, ping);
 }
 
 void Connection::SendPong(uint64_t token) {
@@ -239,9 +257,7 @@ void Connection::KeepAlive(Time now, Duration rest) {
     Close(CloseReason::kIdle);
   } else if (silence >= options_.local->idle_ping && !ping_outstanding_) {
     ping_outstanding_ = true;
-    wire::v1::Ping ping;
-    ping.set_token(++ping_token_);
-    SendControl(FrameType::kPing, ping);
+    SendPing();
   } else if (unheard < options_.local->idle_ping &&
              (now - last_spoke_) / 2 >= options_.local->idle_ping) {
     // The peer sends and hears nothing. On a slow line, its ping waits behind its data.

@@ -85,6 +85,10 @@ class Connection final : private FrameSink {
   // Closes the connection. Sends the reason, unless the peer has not sent a valid Hello.
   void Close(CloseReason reason, std::string_view detail = {});
 
+  // Sends a Ping. awaits_barrier() is true until its Pong shows that the peer has read all before it.
+  void SendBarrier();
+  bool awaits_barrier() const { return barrier_ != 0; }
+
   // Uses the view version and the buffers of `local` from now on.
   void MoveTo(const LocalNode& local);
 
@@ -115,12 +119,14 @@ class Connection final : private FrameSink {
   CloseReason OnData(FrameType type, std::string_view body);
   CloseReason OnHello(std::string_view body);
   CloseReason OnPing(std::string_view body);
+  CloseReason OnPong(std::string_view body);
   CloseReason OnCloseFrame(std::string_view body);
   void SendHello();
   template <typename Body>
   void SendControl(FrameType type, const Body& body);
   void TickOpen(Time now, Duration rest);
   void KeepAlive(Time now, Duration rest);
+  void SendPing();
   void SendPong(uint64_t token);
 
   ConnectionOptions options_;
@@ -146,6 +152,7 @@ class Connection final : private FrameSink {
   Time rested_until_ = Time::min();
   bool ping_outstanding_ = false;
   uint64_t ping_token_ = 0;
+  uint64_t barrier_ = 0;         // the token of the awaited Pong
   uint64_t frames_at_tick_ = 0;  // the decoder's frame count at the last tick
   Time frame_began_ = kNever;    // when a tick first saw the frame in progress
 };

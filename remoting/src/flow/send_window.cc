@@ -65,6 +65,7 @@ bool SendWindow::OnCredits(const Credits& credits) {
   }
   QUERN_DCHECK(unconfirmed_.empty() == (received_ == written_));
   window_ = credits.window_bytes;
+  if (!is_shut_) limit_ = window_;
   for (const FlowAmount& amount : credits.handled) Refund(amount);
   return true;
 }

@@ -37,12 +37,19 @@ class SendWindow {
   // Stands for a peer that sends no Credits.
   static constexpr uint64_t kUnlimited = UINT64_MAX;
 
-  explicit SendWindow(uint64_t bytes) : has_credits_(bytes != kUnlimited), window_(bytes) {}
+  explicit SendWindow(uint64_t bytes)
+      : has_credits_(bytes != kUnlimited), window_(bytes), limit_(bytes) {}
 
   bool has_credits() const { return has_credits_; }
   uint64_t bytes() const { return window_; }
-  bool has_room() const { return used_ < window_; }
+  bool has_room() const { return used_ < limit_; }
   bool all_received() const { return !has_credits_ || received_ == written_; }
+
+  // Leaves no room from now on, whatever the peer reports.
+  void Shut() {
+    is_shut_ = true;
+    limit_ = 0;
+  }
 
   // Counts a message that the connection has taken over.
   void Charge(MessageSource& source, uint64_t flow, uint32_t cost);
@@ -80,7 +87,9 @@ class SendWindow {
   };
 
   const bool has_credits_;
+  bool is_shut_ = false;
   uint64_t window_;
+  uint64_t limit_;  // `window_`, or 0 once it is shut
   uint64_t used_ = 0;
   FlowTable<Flow> flows_;
   uint64_t written_ = 0;

@@ -67,6 +67,7 @@ Channel::Channel(Channels& channels, NetworkContext& env, ConnectionOptions opti
 
 void Channel::Attach(std::unique_ptr<Stream> stream) {
   stream_ = std::move(stream);
+  proof = TakeProof(stream_.get());
   offloaded_ = stream_->Offload(filter_);
   connection_.Start();
 }

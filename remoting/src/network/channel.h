@@ -23,6 +23,7 @@
 #include "network/lane_sender.h"
 #include "network/network_context.h"
 #include "quern/remoting/transport.h"
+#include "security/proof.h"
 #include "security/socket_stream.h"
 
 namespace quern::remoting {
@@ -85,6 +86,12 @@ class Channel final : public StreamEvents, private ConnectionActions {
   bool ended = false;
   bool flush_queued = false;
   bool report_queued = false;
+
+  // The state of Renewals. Executor only.
+  std::unique_ptr<Proof> proof;  // null without TLS
+  Time revoked_at = kNever;
+  uint64_t replacement = 0;  // the last channel that was dialled in its place
+  bool superseded = false;   // it takes no more messages, only replies and cancellations
 
  private:
   // StreamEvents

@@ -138,6 +138,7 @@ void Channels::Tick() {
     if (!channel->ended) channel->connection().Tick(now, is_relaxed(channel) ? rest : Duration());
   }
   large_.Tick(now);
+  renewals_.Tick(now, channels);
   env_.local.buffers->Trim();
   for (const NetworkContext* lent : env_.lent) lent->local.buffers->Trim();
 }
@@ -162,7 +163,8 @@ StreamEvents* Channels::Accept(std::unique_ptr<Stream> stream) {
 void Channels::Flush(PeerQueue& queue) {
   for (LaneQueue& messages : queue.user()) FlushUser(queue, messages);
   if (!queue.has_system()) return;
-  if (Channel* const channel = RouteOrDial(queue, kSystemLane)) queue.WriteSystem(*channel);
+  Channel* const channel = RouteOrDial(queue, kSystemLane);
+  if (channel != nullptr && !channel->superseded) queue.WriteSystem(*channel);
 }
 
 Channel* Channels::RouteOrDial(PeerQueue& queue, uint16_t lane) {
@@ -270,6 +272,7 @@ void Channels::OnOpen(Channel& channel, const PeerHello& peer) {
   if (lane == kLinkLane) return links_.OnOpen(channel);
   Process& process = peers_.Join(channel, peer.identity);
   if (lane == kLargeLane) large_.OnOpen(channel);
+  renewals_.OnOpen(channel);
   PeerQueue* const queue = std::exchange(channel.queue, nullptr);
   if (queue != nullptr) {
     queue->dialling[lane] = false;

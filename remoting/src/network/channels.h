@@ -24,6 +24,7 @@
 #include "network/link_table.h"
 #include "network/network_context.h"
 #include "network/peers.h"
+#include "network/renewals.h"
 #include "quern/support/lifetime.h"
 
 namespace quern::remoting {
@@ -64,6 +65,9 @@ class Channels {
   // Closes the channels of a process and the queues that name it, and refuses it from now on.
   void ClosePeer(const ProcessId& process, CloseReason reason);
 
+  // Closes a channel after a last report. The caller holds no lock.
+  void CloseInOrder(Channel& channel, CloseReason reason);
+
   // Closes all channels, and opens no more.
   void Stop();
   bool stopped() const { return stopped_; }
@@ -84,7 +88,6 @@ class Channels {
 
   Channel* RouteOrDial(PeerQueue& queue, uint16_t lane);
   void FlushUser(PeerQueue& queue, LaneQueue& messages);
-  void CloseInOrder(Channel& channel, CloseReason reason);
   void OnOpenEnd(Channel& channel, StreamEnd how, CloseReason reason);
 
   void Dial(PeerQueue& queue, uint16_t lane);
@@ -110,6 +113,7 @@ class Channels {
   LaneSet home_set_{env_};
   LargeLanes large_{env_, *this};
   LinkTable links_{env_, *this};
+  Renewals renewals_{env_, *this};
   support::Lifetime lifetime_;
 };
 

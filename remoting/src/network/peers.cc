@@ -110,6 +110,7 @@ Channel* Process::Route(uint16_t lane) {
   for (Channel* channel : channels) {
     const uint64_t generation = channel->connection().generation();
     if (channel->connection().lane() != lane || generation <= state.sent_generation) continue;
+    if (channel->superseded) continue;
     if (state.sending == nullptr || generation < state.sending->connection().generation()) {
       state.sending = channel;
     }

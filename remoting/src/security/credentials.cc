@@ -11,7 +11,53 @@ namespace {
 constexpr Duration kLookEvery = std::chrono::seconds(1);
 constexpr auto kWarnBefore = std::chrono::days(30);
 
+class TlsProof final : public Proof {
+ public:
+  TlsProof(Credentials& credentials, TlsGrounds grounds)
+      : credentials_(credentials),
+        grounds_(std::move(grounds)),
+        id_(is_key() ? grounds_.key_id
+                     : grounds_.context->authority() + IdOfAuthority(grounds_.chain.get())) {}
+
+  Standing Check() override {
+    std::shared_ptr<const TlsContext> current = credentials_.Current();
+    if (current != judged_by_) {
+      standing_ = is_key() ? JudgeKey(*current) : JudgeCertificates(*current);
+      judged_by_ = std::move(current);
+    }
+    return standing_;
+  }
+  const std::string& id() const override { return id_; }
+  bool is_key() const override { return grounds_.chain == nullptr; }
+
+ private:
+  Standing JudgeKey(const TlsContext& current) const {
+    const RingKey* const key = current.keys() == nullptr ? nullptr : current.keys()->Find(id_);
+    if (key == nullptr || key->role != grounds_.context->keys()->Find(id_)->role) {
+      return Standing::kRevoked;
+    }
+    return key == &KeyToDialWith(current.keys()->entries()) ? Standing::kCurrent
+                                                            : Standing::kOutdated;
+  }
+
+  Standing JudgeCertificates(const TlsContext& current) const {
+    if (!current.Trusts(grounds_.chain.get())) return Standing::kRevoked;
+    return current.authority() == grounds_.context->authority() ? Standing::kCurrent
+                                                                : Standing::kOutdated;
+  }
+
+  Credentials& credentials_;
+  const TlsGrounds grounds_;
+  const std::string id_;
+  std::shared_ptr<const TlsContext> judged_by_ = grounds_.context;
+  Standing standing_ = Standing::kCurrent;
+};
+
 }  // namespace
+
+std::unique_ptr<Proof> Credentials::NewProof(TlsGrounds grounds) {
+  return std::make_unique<TlsProof>(*this, std::move(grounds));
+}
 
 Credentials::Credentials(SecurityOptions options, PeerIdentity self, Clock& clock, Logger& logger)
     : options_(std::move(options)), self_(std::move(self)), clock_(clock), logger_(logger) {}

@@ -21,6 +21,7 @@
 #include "quern/remoting/security.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/logger.h"
+#include "security/proof.h"
 #include "security/tls_context.h"
 
 namespace quern::remoting {
@@ -37,6 +38,9 @@ class Credentials {
   // Looks for changes, and logs a warning if the certificate or one of its authorities expires
   // soon. Call it now and then.
   void Check();
+
+  // Returns the proof of a connection, which must not outlive this object.
+  std::unique_ptr<Proof> NewProof(TlsGrounds grounds);
 
  private:
   // Identifies the contents of a file.

@@ -120,6 +120,7 @@ void SecureConnection::Continue(std::string_view bytes) {
 
 void SecureConnection::OnAuthenticated() {
   peer_ = session_->peer();
+  grounds_ = session_->Grounds();  // before another thread gets the session
   local_address_ = stream_->local_address();
   auto* const socket = dynamic_cast<SocketStream*>(stream_.get());
   offloaded_ = socket != nullptr && socket->OffloadCipher(session_, session_->unread());

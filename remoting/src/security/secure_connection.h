@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "quern/remoting/transport.h"
+#include "security/proof.h"
 #include "security/tls_session.h"
 
 namespace quern::remoting {
@@ -53,6 +54,7 @@ class SecureConnection final : public StreamEvents,
   std::optional<DetachedSocket> Detach();
 
   const PeerIdentity& peer() const { return peer_; }
+  TlsGrounds TakeGrounds() { return std::move(grounds_); }
   std::string peer_address() const { return peer_address_; }
   std::string local_address() const { return local_address_; }
   size_t unsent_bytes() const { return stream_ == nullptr ? 0 : stream_->unsent_bytes(); }
@@ -79,6 +81,7 @@ class SecureConnection final : public StreamEvents,
   std::string peer_address_;
   std::string local_address_;
   PeerIdentity peer_;
+  TlsGrounds grounds_;
   std::string end_reason_;
   std::string hello_;  // the first bytes of an accepted connection, until they are complete
   std::shared_ptr<TlsSession> session_;
@@ -87,10 +90,10 @@ class SecureConnection final : public StreamEvents,
 };
 
 // The Stream that a user of a SecureTransport gets.
-class SecureStream final : public Stream, public Detachable {
+class SecureStream final : public Stream, public Detachable, public Proved {
  public:
-  explicit SecureStream(std::shared_ptr<SecureConnection> connection)
-      : connection_(std::move(connection)) {}
+  SecureStream(std::shared_ptr<SecureConnection> connection, std::unique_ptr<Proof> proof)
+      : connection_(std::move(connection)), proof_(std::move(proof)) {}
   ~SecureStream() override {
     if (!closed_) connection_->Drop();
   }
@@ -115,9 +118,11 @@ class SecureStream final : public Stream, public Detachable {
   const PeerIdentity* peer_identity() const override { return &connection_->peer(); }
   std::string end_reason() const override { return connection_->end_reason(); }
   std::optional<DetachedSocket> Detach() override { return connection_->Detach(); }
+  std::unique_ptr<Proof> TakeProof() override { return std::move(proof_); }
 
  private:
   const std::shared_ptr<SecureConnection> connection_;
+  std::unique_ptr<Proof> proof_;
   bool closed_ = false;
 };
 

@@ -95,6 +95,10 @@ class SecureTransport final : public Transport {
   void OnConnected(uint64_t id, StatusOr<std::unique_ptr<Stream>> stream);
   void OnDialled(uint64_t id, std::optional<TlsRefusal> refusal);
 
+  std::unique_ptr<Stream> NewStream(const std::shared_ptr<SecureConnection>& connection) {
+    return std::make_unique<SecureStream>(connection,
+                                          credentials_->NewProof(connection->TakeGrounds()));
+  }
   Executor::TimerId StartTimer(uint64_t id);
   void NoteRefusal(const std::string& address, const TlsRefusal& refusal);
   std::function<void(const TlsRefusal&)> NoteLateRefusal(const std::string& address) {
@@ -172,7 +176,7 @@ void SecureTransport::OnAccepted(uint64_t id, const SharedCallback& on_accept,
   SecureConnection& connection = *entry->connection;
   if (refusal.has_value()) return NoteRefusal(connection.peer_address(), *refusal);
   if (*on_accept == nullptr) return connection.Drop();
-  StreamEvents* const events = (*on_accept)(std::make_unique<SecureStream>(entry->connection));
+  StreamEvents* const events = (*on_accept)(NewStream(entry->connection));
   if (events != nullptr) connection.Start(events);
 }
 
@@ -234,7 +238,7 @@ void SecureTransport::OnDialled(uint64_t id, std::optional<TlsRefusal> refusal) 
   executor_.Cancel(dial.handshake.timer);
   SecureConnection& connection = *dial.handshake.connection;
   if (!refusal.has_value()) {
-    dial.done(std::make_unique<SecureStream>(dial.handshake.connection));
+    dial.done(NewStream(dial.handshake.connection));
     return connection.Start(dial.events);
   }
   connection.Abandon();

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "quern/remoting/internal/trial_handshake.h"
+#include "quern/runtime/check.h"
 #include "quern/support/tls.h"
 #include "quern/support/x509.h"
 
@@ -114,7 +115,31 @@ StatusOr<TlsContext::Expiry> Verify(SSL_CTX* context, int purpose, const Securit
   return first;
 }
 
+// Returns the id of the CA in `context` from which a certificate comes; empty if there is none.
+std::string FindAuthority(SSL_CTX* context, X509* certificate, STACK_OF(X509) * intermediates) {
+  const support::Owned<X509_STORE_CTX> check(X509_STORE_CTX_new());
+  QUERN_CHECK(check != nullptr && X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context),
+                                                      certificate, intermediates) == 1);
+  X509_STORE_CTX_set_flags(check.get(), X509_V_FLAG_NO_CHECK_TIME);
+  if (X509_verify_cert(check.get()) != 1) {
+    ERR_clear_error();
+    return "";
+  }
+  return IdOfAuthority(X509_STORE_CTX_get0_chain(check.get()));
+}
+
 }  // namespace
+
+std::string IdOfAuthority(const STACK_OF(X509) * chain) {
+  const X509* const authority = sk_X509_value(chain, sk_X509_num(chain) - 1);
+  const ASN1_BIT_STRING* const key = X509_get0_pubkey_bitstr(authority);
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(key)),
+          static_cast<size_t>(ASN1_STRING_length(key))};
+}
+
+bool TlsContext::Trusts(STACK_OF(X509) * chain) const {
+  return !FindAuthority(context_.get(), sk_X509_value(chain, 0), chain).empty();
+}
 
 StatusOr<PeerIdentity> IdentityOf(const X509& certificate) {
   const std::string uri = support::UriOf(&certificate);
@@ -208,6 +233,10 @@ Status TlsContext::CheckOwnCertificate(const SecurityOptions& options) {
   StatusOr<Expiry> expiry = Verify(context_.get(), X509_PURPOSE_SSL_CLIENT, options);
   if (!expiry.ok()) return expiry.status();
   expires_ = *std::move(expiry);
+  STACK_OF(X509)* intermediates = nullptr;
+  SSL_CTX_get0_chain_certs(context_.get(), static_cast<void*>(&intermediates));
+  authority_ =
+      FindAuthority(context_.get(), SSL_CTX_get0_certificate(context_.get()), intermediates);
 
   const std::string what = NameOf("certificate_file", options.certificate_file);
   const StatusOr<PeerIdentity> identity = IdentityOf(*SSL_CTX_get0_certificate(context_.get()));

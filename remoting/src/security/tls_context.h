@@ -43,6 +43,13 @@ class TlsContext {
   const std::string& cluster() const { return self_.cluster; }
   const KeyRing* keys() const { return keys_.has_value() ? &*keys_ : nullptr; }
 
+  // Returns the id of the CA of the own certificate; empty without one.
+  const std::string& authority() const { return authority_; }
+
+  // Returns true if a certificate comes from a CA of this context, whatever its dates are. It is the
+  // first one of `chain`.
+  bool Trusts(STACK_OF(X509) * chain) const;
+
   // Returns when the own certificate stops being valid; nullopt without one.
   const std::optional<Expiry>& expires() const { return expires_; }
 
@@ -56,7 +63,22 @@ class TlsContext {
   const support::Owned<SSL_CTX> context_;
   std::optional<KeyRing> keys_;
   std::optional<Expiry> expires_;
+  std::string authority_;
 };
+
+// The means by which the peer of a session has authenticated.
+struct TlsGrounds {
+  struct Free {
+    void operator()(STACK_OF(X509) * stack) const { sk_X509_pop_free(stack, X509_free); }
+  };
+
+  std::shared_ptr<const TlsContext> context;
+  std::string key_id;                           // counts only without a chain
+  std::unique_ptr<STACK_OF(X509), Free> chain;  // from the peer's certificate to its CA
+};
+
+// Returns an id of the CA at the end of a verified chain. It stays the same when that CA is renewed.
+std::string IdOfAuthority(const STACK_OF(X509) * chain);
 
 // Returns the identity in the URI of a certificate.
 //   NOT_FOUND  The certificate has no such URI.

@@ -139,6 +139,7 @@ struct TlsCallbacks {
     *psk = nullptr;
     if (keys == nullptr) return 1;
     const RingKey& key = KeyToDialWith(keys->entries());
+    Of(ssl).key_id_ = key.id;
     *id = reinterpret_cast<const unsigned char*>(key.id.data());
     *id_bytes = key.id.size();
     *psk = support::NewKeySession(ssl, key.secret.bytes());
@@ -153,6 +154,7 @@ struct TlsCallbacks {
     if (keys == nullptr) return 1;
     const RingKey* const key = keys->Find({reinterpret_cast<const char*>(id), id_bytes});
     if (key == nullptr) return 1;
+    session.key_id_ = key->id;
     session.peer_ = {.cluster = {}, .role = key->role, .name = {}};
     *psk = support::NewKeySession(ssl, key->secret.bytes());
     return 1;
@@ -224,6 +226,14 @@ bool TlsSession::Handshake() {
   }
   if (SSL_get_error(ssl_.get(), result) != SSL_ERROR_WANT_READ) Fail();
   return false;
+}
+
+TlsGrounds TlsSession::Grounds() const {
+  TlsGrounds grounds{.context = context_, .key_id = key_id_, .chain = {}};
+  STACK_OF(X509)* const chain = SSL_get0_verified_chain(ssl_.get());  // null with a key
+  if (chain != nullptr) grounds.chain.reset(X509_chain_up_ref(chain));
+  QUERN_CHECK((chain == nullptr) == (grounds.chain == nullptr));
+  return grounds;
 }
 
 std::string_view TlsSession::Read() {

@@ -74,6 +74,9 @@ class TlsSession final : public StreamCipher {
   // Returns the peer's proven identity. Only after the handshake.
   const PeerIdentity& peer() const { return peer_; }
 
+  // Returns how the peer has proved it. Only after the handshake.
+  TlsGrounds Grounds() const;
+
   // Set once the session has failed.
   const std::optional<TlsRefusal>& refusal() const { return refusal_; }
 
@@ -94,6 +97,7 @@ class TlsSession final : public StreamCipher {
   std::string_view input_;
   std::string output_;
   PeerIdentity peer_;
+  std::string key_id_;  // that was offered
   std::optional<TlsRefusal> refusal_;
 };
 

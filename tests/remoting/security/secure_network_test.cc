@@ -1,5 +1,6 @@
 // Networks over TLS on a simulated network: real handshakes in virtual time.
 
+#include <fstream>
 #include <memory>
 #include <string>
 #include <utility>
@@ -183,6 +184,142 @@ TEST_F(SecureNetworkTest, AKeyIsReplacedWithoutLosingAConnection) {
     Disconnect();
     EXPECT_EQ(Ask(b, a), "re: hello");
   }
+}
+
+TEST_F(SecureNetworkTest, AClientIsExpelledWhenItsKeyIsRemoved) {
+  const std::string web = SecretFiles::KeyLine("web", 7);
+  SimPeer& client = Add("c", files_.Keys("c", web), NodeRole::kClient);
+  SimPeer& other = Add("o", files_.Keys("o", Key(1)));
+  SimPeer& node = Add("n", files_.Keys("n", Key(1) + web));
+  client.network->KeepSession(node.address());
+  ASSERT_EQ(Ask(client, node), "re: hello");
+  ASSERT_EQ(Ask(other, node), "re: hello");
+
+  files_.Write("n", Key(1));
+  cluster_.time.RunFor(seconds(20));
+
+  EXPECT_EQ(node.events, (std::vector<std::string>{"up c", "down c local unknown_key"}));
+  EXPECT_THAT(Ask(client, node), HasSubstr("does not know this node's key"));
+  EXPECT_EQ(other.closed(CloseReason::kUnknownKey), 0u);
+}
+
+TEST_F(SecureNetworkTest, ANodeIsExpelledWhenItsAuthorityIsRemoved) {
+  const TestAuthority old;
+  const SecurityOptions of_a = files_.Certificates("quern://test/node");
+  const SecurityOptions of_b = files_.Certificates(old, "quern://test/node");
+  for (const auto* of : {&of_a, &of_b}) {
+    std::ofstream(of->ca_file) << old.Pem() << files_.authority().Pem();
+  }
+  SimPeer& a = Add("a", of_a);
+  SimPeer& b = Add("b", of_b);
+  ASSERT_EQ(Ask(a, b), "re: hello");
+  b.network->KeepSession(a.address());
+  cluster_.time.RunFor(seconds(1));
+
+  std::ofstream(of_a.ca_file) << files_.authority().Pem();
+  cluster_.time.RunFor(seconds(20));
+
+  EXPECT_EQ(a.events, (std::vector<std::string>{"up b", "down b local untrusted_certificate"}));
+  EXPECT_THAT(Ask(a, b), HasSubstr("ca_file"));
+  EXPECT_NE(Ask(b, a), "re: hello");
+}
+
+// Two peers that send to each other without a pause. The first one dials.
+class RotationTest : public SecureNetworkTest {
+ protected:
+  void Start(const SecurityOptions& of_a, const SecurityOptions& of_b, NodeRole role_of_a) {
+    a_ = &Add("a", of_a, role_of_a);
+    b_ = &Add("b", of_b);
+    a_->network->KeepSession(b_->address());
+    ASSERT_EQ(Ask(*a_, *b_), "re: hello");
+    b_->received.clear();
+  }
+
+  void Talk(Duration time) {
+    const Time end = cluster_.time.Now() + time;
+    while (cluster_.time.Now() < end) {
+      sent_.push_back(std::to_string(sent_.size()));
+      Send(*a_, *b_);
+      Send(*b_, *a_);
+      cluster_.time.RunFor(milliseconds(3));
+    }
+  }
+
+  void Send(SimPeer& from, SimPeer& to) {
+    const Time deadline = cluster_.time.Now() + seconds(5);
+    from.network->Tell(to.address(), Letter(sent_.back()));
+    from.network->Ask(to.address(), Letter("ask", deadline),
+                      [this](const UserReply& reply) { replies_ += reply.status.ok() ? 1 : 0; });
+    from.network->CallSystem(
+        to.address(), {.type = "test.Call", .bytes = sent_.back()}, seconds(5),
+        [this](const StatusOr<SystemBody>& reply) { replies_ += reply.ok() ? 1 : 0; });
+  }
+
+  void ExpectNoHarm() {
+    Talk(seconds(20));
+    cluster_.time.RunFor(seconds(6));
+    EXPECT_EQ(replies_, 4 * sent_.size());
+    for (SimPeer* peer : {a_, b_}) {
+      std::vector<std::string> tells = peer->bodies();
+      std::erase(tells, "ask");
+      EXPECT_TRUE(tells == sent_) << tells.size() << " of " << sent_.size();
+      EXPECT_EQ(peer->unsure.size(), 0u);
+      EXPECT_EQ(peer->events.size(), 1u);  // the session was never down
+      EXPECT_GE(peer->closed(CloseReason::kIdle), 2u);
+      EXPECT_EQ(peer->network->stats().connections, 2u);
+    }
+  }
+
+  SimPeer* a_ = nullptr;
+  SimPeer* b_ = nullptr;
+  std::vector<std::string> sent_;
+  size_t replies_ = 0;
+};
+
+TEST_F(RotationTest, ReplacingTheKeyOfNodesLosesNothing) {
+  Start(files_.Keys("a", Key(1) + Key(2)), files_.Keys("b", Key(1) + Key(2)), NodeRole::kNode);
+  b_->answer = false;
+  Outcome slow;
+  a_->network->Ask(b_->address(), Letter("ask", cluster_.time.Now() + seconds(60)), slow.Take());
+  cluster_.time.RunFor(seconds(1));
+  b_->answer = true;
+
+  for (const char* file : {"a", "b"}) files_.Write(file, Key(2) + Key(1));
+  Talk(seconds(5));
+  b_->unanswered.at(0)({.status = {}, .body = "late"});
+  for (const char* file : {"a", "b"}) files_.Write(file, Key(2));
+
+  ExpectNoHarm();
+  EXPECT_EQ(slow.reply.body, "late");
+}
+
+TEST_F(RotationTest, ReplacingTheKeyOfAClientInOneGoLosesNothing) {
+  const auto web = [](uint8_t number) { return SecretFiles::KeyLine("web", number); };
+  Start(files_.Keys("a", web(7)), files_.Keys("b", Key(1) + web(7) + web(8)), NodeRole::kClient);
+  Talk(seconds(1));
+
+  files_.Write("a", web(8));
+  files_.Write("b", Key(1) + web(8));
+
+  ExpectNoHarm();
+}
+
+TEST_F(RotationTest, ReplacingTheAuthorityLosesNothing) {
+  const std::vector<SecurityOptions> nodes = {files_.Certificates("quern://test/node"),
+                                              files_.Certificates("quern://test/node")};
+  const TestAuthority next;
+  Start(nodes[0], nodes[1], NodeRole::kNode);
+
+  for (const auto& node : nodes) std::ofstream(node.ca_file, std::ios::app) << next.Pem();
+  for (const auto& node : nodes) {
+    const auto [certificate, key] = next.Sign("quern://test/node", SecretFiles::kYear);
+    std::ofstream(node.certificate_file) << certificate;
+    std::ofstream(node.private_key_file) << key;
+    Talk(seconds(4));
+  }
+  for (const auto& node : nodes) std::ofstream(node.ca_file) << next.Pem();
+
+  ExpectNoHarm();
 }
 
 TEST_F(SecureNetworkTest, ChangedFilesWithMistakesAreIgnored) {

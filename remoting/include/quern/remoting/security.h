@@ -8,7 +8,7 @@
 //   quern::Status valid = security.Validate();
 //
 // Files are read again when they change, so keys and certificates are replaced without a restart:
-// established connections continue, and new ones use the new contents.
+// new connections use the new contents, and those of a removed key or CA end within 20 s.
 //
 // Plain values. Thread-safe.
 
