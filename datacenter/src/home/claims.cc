@@ -77,13 +77,17 @@ void Claims::Remember(const GrainId& id, const ClaimRecord& claim) {
   recent_[id] = claim;
 }
 
+// After a loss, Create() may finish its search at once, which would lead here again. A read never does.
 void Claims::StartWaiting() {
-  for (; !waiting_.empty() && in_flight_ < kClaimsInFlightMax; waiting_.pop_front()) {
+  while (!waiting_.empty() && in_flight_ < kClaimsInFlightMax) {
     ++in_flight_;
-    const SearchPtr& search = waiting_.front();
+    const SearchPtr search = std::move(waiting_.front());
+    waiting_.pop_front();
     search->era = context_.era.get();
-    !search->proposal.home.empty() && growing_kinds_.contains(search->id.kind) ? Create(search)
-                                                                               : Read(search);
+    const bool creates = !search->proposal.home.empty() &&
+                         growing_kinds_.contains(search->id.kind) &&
+                         !context_.global.store_recreated();
+    creates ? Create(search) : Read(search);
   }
 }
 
