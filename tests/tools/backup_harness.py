@@ -73,11 +73,11 @@ class Servers:
             self.processes.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd="/", **options))
         until(name, is_ready)
 
-    def nats(self, name="nats"):
+    def nats(self, name="nats", domain=""):
         if name not in self.urls:
             port = free_port()
             config = self.folder / f"{name}.conf"
-            config.write_text(f'listen: "127.0.0.1:{port}"\njetstream {{ store_dir: "{self.folder / name}" }}\n'
+            config.write_text(f'listen: "127.0.0.1:{port}"\njetstream {{ store_dir: "{self.folder / name}", domain: "{domain}" }}\n'
                               f'authorization {{ user: bank, password: "{PASSWORD}" }}\n')
             self.start(name, [os.environ.get("QUERN_NATS_SERVER", "nats-server"), "-c", config], lambda: listens(port))
             self.urls[name] = f"nats://bank:{PASSWORD}@127.0.0.1:{port}"

@@ -200,6 +200,15 @@ class PartsTest(BackupTest):
         self.assertIn("10 states, 5 jobs", self.quern("backup", self.file, "--from", SERVERS.nats(), "--allow-inconsistent"))
         self.refused("is outdated", "backup", self.file, "--from", SERVERS.nats(), "--allow-inconsistent")
 
+    def test_jobs_move_from_one_jetstream_domain_to_another(self):
+        east, west = (SERVERS.nats(name, domain=name) for name in ("east", "west"))
+        self.filled(east, jobs=3)
+
+        self.quern("migrate", "--from", east, "--to", west)
+
+        with self.bank(west) as bank:
+            self.assertEqual(bank.do("take", 3), "0 1 2")
+
     def test_replace_leaves_exactly_the_jobs_of_the_file(self):
         self.quern("backup", self.file, "--from", self.filled(SERVERS.nats(), jobs=2))
         self.filled(SERVERS.nats(), jobs=5)

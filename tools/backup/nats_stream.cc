@@ -5,6 +5,7 @@
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_cat.h>
 
+#include "jetstream_subjects.h"
 #include "json_fields.h"
 #include "quern/runtime/random.h"
 
@@ -37,8 +38,14 @@ StatusOr<NatsStream::Message> NatsStream::Next(uint64_t sequence) {
       !absl::Base64Unescape(cluster::TextOf(*found, "data"), &payload)) {
     return absl::FailedPreconditionError("JetStream returns a malformed message of " + name_);
   }
-  return Message{cluster::TextOf(*found, "subject"), cluster::NumberOf(*found, "seq"),
-                 std::move(payload)};
+  return Message{WithRoot(name_, cluster::TextOf(*found, "subject")),
+                 cluster::NumberOf(*found, "seq"), std::move(payload)};
+}
+
+std::string NatsStream::WithRoot(const std::string& root, const std::string& subject) const {
+  const size_t dot = subject.find('.');
+  const bool is_own = subject.starts_with(name_ + ".") || subject.starts_with(name_ + "@");
+  return is_own && dot != subject.npos ? root + subject.substr(dot) : subject;
 }
 
 // A write moves its subject to the end, so the walk continues until it has seen as many as the stream has.
@@ -67,6 +74,14 @@ Status NatsStream::ForEachSubject(const Visitor& visit) {
 
 // A server before 2.10 ignores first_seq. There, a purge up to a sequence beyond the end has that effect.
 Status NatsStream::Create(boost::json::object config, uint64_t first) {
+  const StatusOr<boost::json::object> account = api_.Ask("INFO", {});
+  if (!account.ok()) return account.status();
+  root_ = jetstream::RootIn(cluster::TextOf(*account, "domain"), name_);
+  boost::json::array subjects = cluster::ArrayOf(config, "subjects");
+  for (boost::json::value& subject : subjects) {
+    if (subject.is_string()) subject = WithRoot(root_, subject.get_string().c_str());
+  }
+  config["subjects"] = std::move(subjects);
   config.erase("first_seq");
   if (first > 1) config["first_seq"] = first;
   Status status = api_.Ask("STREAM.CREATE." + name_, config).status();
@@ -81,7 +96,7 @@ Status NatsStream::Create(boost::json::object config, uint64_t first) {
 }
 
 StatusOr<uint64_t> NatsStream::Append(const std::string& subject, const std::string& payload) {
-  return api_.Publish(subject, absl::StrCat("r", SystemRandom().Next()), payload);
+  return api_.Publish(WithRoot(root_, subject), absl::StrCat("r", SystemRandom().Next()), payload);
 }
 
 Status NatsStream::Put(const Message& message) {

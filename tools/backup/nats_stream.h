@@ -1,4 +1,5 @@
-// A NatsStream reads and fills one stream of JetStream. Its calls fail as those of JetStreamApi.
+// A NatsStream reads and fills one stream of JetStream. Its calls fail as those of JetStreamApi. The subjects of
+// a Message name no domain (jetstream_subjects.h), so that it can be stored in any.
 //
 // For a single thread, which each call blocks.
 
@@ -54,9 +55,12 @@ class NatsStream {
   Status SkipTo(uint64_t last);
 
  private:
+  std::string WithRoot(const std::string& root, const std::string& subject) const;
+
   JetStreamApi& api_;
   const std::string name_;
-  uint64_t last_ = 0;  // that it has written or skipped
+  std::string root_ = name_;  // of the subjects that Create() has chosen
+  uint64_t last_ = 0;         // that it has written or skipped
 };
 
 }  // namespace quern::tools

@@ -17,6 +17,7 @@ quern_cc_library(
     src/jetstream_pulls.cc
     src/jetstream_reads.cc
     src/jetstream_store.cc
+    src/jetstream_subjects.cc
     src/jetstream_sweeper.cc
   DEPS quern::channel quern::control_plane_nats
   PRIVATE_DEPS quern::support absl::strings absl::time Boost::headers PkgConfig::XXHASH)

@@ -13,9 +13,9 @@ bool IsTransient(const Status& why) {
   return absl::IsUnavailable(why) || absl::IsNotFound(why) || absl::IsDeadlineExceeded(why);
 }
 
-Status CheckStream(const Resource& resource, const Answer& answer) {
+Status CheckStream(const StreamRoots& roots, const Resource& resource, const Answer& answer) {
   if (!answer.error.ok() || !resource.use.has_value()) return answer.error;
-  Status safe = cluster::CheckStreamSettings(resource.name, answer.config, *resource.use);
+  Status safe = roots.Check(resource, answer.config);
   if (!safe.ok() || !resource.queue.has_value()) return safe;
   if (const auto type = TypeOfQueue(answer.description)) {
     return durable::CheckQueueType(*type, *resource.queue);
@@ -58,6 +58,22 @@ Answer AfterRefusal(const std::string& request, Answer refusal, Answer found) {
         ": create the stream with a max_bytes of your choice (nats stream add --config) and " +
         request);
   }
+  return refusal;
+}
+
+// A stream answers a message that expects another one, and does not store it (server/stream.go, getExpectedStream).
+cluster::NatsClient::Headers ProbeHeaders() { return {{"Nats-Expected-Stream", "none"}}; }
+
+bool AnswersProbe(const StatusOr<std::string_view>& text) {
+  return ParseAnswer(text.value_or("")).error_code == kOtherStreamExpected;
+}
+
+Answer RefusalOfTwin(const Resource& stream) {
+  Answer refusal;
+  refusal.error = absl::FailedPreconditionError(
+      "another JetStream domain of this account has the subjects of the stream " + stream.name +
+      ", so both would store each record: give this cluster another name or account, or give each "
+      "JetStream a domain of its own and restore a backup there (quern restore)");
   return refusal;
 }
 
@@ -106,36 +122,52 @@ void Calls::Prepare(const Resource& resource, bool suspects_twin) {
     Send({resource.info}, kRequestTimeout, std::move(then));
   };
   losses_.Run(resource.name, describe, [=, this](const Answer& found) {
-    if (found.error_code == kNoStreamFound) return CreateUnlessTwin(resource, suspects_twin);
-    FindsNothing(found) ? Create(resource, replicas_.First()) : Created(resource, found);
+    if (found.error.ok()) return AdoptUnlessTwin(resource, found);
+    if (!FindsNothing(found)) return Created(resource, found);
+    const bool is_missing = found.error_code == kNoStreamFound;
+    Send({"$JS.API.INFO"}, kRequestTimeout, [=, this](const Answer& account) {
+      if (!account.error.ok()) return Created(resource, account);
+      roots_.Choose(resource.name, account.domain);
+      is_missing ? CreateUnlessTwin(resource, suspects_twin) : Create(resource, replicas_.First());
+    });
   });
 }
 
-// A leaf link hides the API of another domain, but passes on the subjects of its streams (server/leafnode.go,
-// addLeafNodeConnection). A stream answers a message that expects another one, and does not store it. The first
-// answer may be from a stream that another process is just creating here.
+// A twin is a stream with the same subjects behind a leaf link (jetstream_subjects.h). The first answer may be from a
+// stream that another process is just creating here.
 void Calls::CreateUnlessTwin(const Resource& stream, bool suspects_twin) {
   const auto probed = [=, this](StatusOr<std::string_view> text) {
-    if (ParseAnswer(text.value_or("")).error_code != kOtherStreamExpected)
-      return Create(stream, replicas_.First());
-    if (!suspects_twin) {
-      client_.After(kTwinProbeTime, [=, this] { Prepare(stream, /*suspects_twin=*/true); });
-      return;
-    }
-    Answer refusal;
-    refusal.error = absl::FailedPreconditionError(
-        "another JetStream domain of this account has the stream " + stream.name +
-        ", so both would store each record: give this cluster another name or account");
-    Created(stream, refusal);
+    if (!AnswersProbe(text)) return Create(stream, replicas_.First());
+    if (suspects_twin) return Created(stream, RefusalOfTwin(stream));
+    client_.After(kTwinProbeTime, [=, this] { Prepare(stream, /*suspects_twin=*/true); });
   };
-  client_.Request(stream.name + ".job", {{"Nats-Expected-Stream", "none"}}, "", kTwinProbeTime,
-                  probed);
+  client_.Request(roots_.Of(stream.name) + ".job", ProbeHeaders(), "", kTwinProbeTime, probed);
+}
+
+// A link may come up at any time, and a twin then gives a second answer. Only the time limit shows that there is none,
+// so calls wait for the probe only where a twin is likely.
+void Calls::AdoptUnlessTwin(const Resource& stream, const Answer& found) {
+  const std::string root = roots_.Of(stream.name);
+  const auto known = has_twin_.find(stream.name);
+  const bool is_first = known == has_twin_.end();
+  const bool waits =
+      is_first ? !found.domain.empty() && root != RootIn(found.domain, stream.name) : known->second;
+  const auto probed = [=, this](StatusOr<std::string_view> second) {
+    const bool has_twin = AnswersProbe(second);
+    if (has_twin_.size() >= kPreparedMax) has_twin_.clear();
+    has_twin_[stream.name] = has_twin;
+    if (waits) return Created(stream, has_twin ? RefusalOfTwin(stream) : found);
+    if (has_twin) prepared_.erase(stream.request);
+  };
+  client_.RequestSecondAnswer(root + ".job", ProbeHeaders(),
+                              waits && is_first ? kTwinProbeTime : kRequestTimeout, probed);
+  if (!waits) Created(stream, found);
 }
 
 // After a refusal the resource may exist all the same, also because another process was faster.
 void Calls::Create(const Resource& resource, std::optional<int> replicas) {
-  const std::string request =
-      replicas ? WithReplicas(resource.request, *replicas) : resource.request;
+  const std::string request = roots_.Payload(
+      resource.subject, replicas ? WithReplicas(resource.request, *replicas) : resource.request);
   Send({resource.subject, request}, kRequestTimeout, [=, this](const Answer& created) {
     if (replicas && (created.error.ok() || created.error_code != 0)) {
       const std::optional<int> fewer =
@@ -150,7 +182,7 @@ void Calls::Create(const Resource& resource, std::optional<int> replicas) {
 }
 
 void Calls::Created(const Resource& resource, const Answer& answer) {
-  const Status result = CheckStream(resource, answer);
+  const Status result = CheckStream(roots_, resource, answer);
   if (prepared_.size() >= kPreparedMax) prepared_.clear();
   const bool is_new = !prepared_.contains(resource.request);
   if (result.ok()) {
@@ -191,12 +223,14 @@ void Calls::Send(const Request& request, Duration timeout, OnAnswer then) {
   cluster::NatsClient::Headers headers;
   if (!request.id.empty()) headers.emplace_back("Nats-Msg-Id", request.id);
   client_.Request(
-      request.subject, std::move(headers), request.payload, timeout,
+      roots_.Subject(request.subject), std::move(headers),
+      roots_.Payload(request.subject, request.payload), timeout,
       [this, then = std::move(then), sent = clock_.Now()](StatusOr<std::string_view> text) {
         const Duration took = clock_.Now() - sent;
         if (text.ok()) round_trip_ = std::min(took, round_trip_.value_or(took));
         Answer answer = ParseAnswer(text.value_or(""));
         if (!text.ok()) answer.error = text.status();
+        roots_.Learn(answer.config);
         if (answer.batch_max != 0) batch_max_ = std::min<size_t>(batch_max_, answer.batch_max);
         then(answer);
       });

@@ -19,6 +19,7 @@
 
 #include "jetstream_format.h"
 #include "jetstream_loss_check.h"
+#include "jetstream_subjects.h"
 #include "quern/cluster/internal/nats_client.h"
 #include "quern/cluster/internal/replica_choice.h"
 
@@ -111,6 +112,7 @@ class Calls {
   void Attempt(const CallPtr& call);
   void Prepare(const Resource& resource, bool suspects_twin = false);
   void CreateUnlessTwin(const Resource& stream, bool suspects_twin);
+  void AdoptUnlessTwin(const Resource& stream, const Answer& found);
   void Create(const Resource& resource, std::optional<int> replicas);  // a consumer has none
   void Created(const Resource& resource, const Answer& answer);
   void LogRefusal(const std::string& stream, const Status& why);
@@ -123,6 +125,8 @@ class Calls {
   Logger& logger_;
   cluster::ReplicaChoice replicas_;
   LossCheck losses_;
+  StreamRoots roots_;
+  std::map<std::string, bool> has_twin_;  // per stream, at its last probe
   std::map<uint64_t, CallPtr> calls_;
   // These two are keyed by Resource::request, so other options prepare a resource anew.
   std::map<std::string, Prepared> prepared_;

@@ -450,6 +450,7 @@ Answer ParseAnswer(std::string_view text) {
   }
   answer.description = Text(Field(Field(root, "config"), "description"));
   if (Field(root, "state").is_object()) answer.config = json::serialize(Field(root, "config"));
+  answer.domain = Text(Field(root, "domain"));
   answer.created = TimeOf(Field(root, "created"));
   answer.replicas = Number(Field(Field(root, "config"), "num_replicas"));
   const json::value& group = Field(root, "cluster");

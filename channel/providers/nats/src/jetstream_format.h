@@ -31,7 +31,7 @@ struct Resource {
   std::string info = {};                       // the subject on which the server describes it
 };
 
-// The streams of one cluster. Each has the subjects that begin with its name.
+// The streams of one cluster. Each has the subjects that begin with its name (jetstream_subjects.h).
 class Layout {
  public:
   Layout(std::string cluster, int replicas) : cluster_(std::move(cluster)), replicas_(replicas) {}
@@ -110,6 +110,7 @@ struct Answer {
   int error_code = 0;
   bool is_at_limit = false;  // the error says that the stream has max_msgs or max_bytes
   DurableWrite write;        // of a publish
+  std::string domain;        // of JetStream; empty: it has no name
   std::string description;   // of a stream, as all up to `subjects`
   std::string config;        // JSON
   WallTime created{};

@@ -22,8 +22,8 @@ inline constexpr Duration kSettingsAgeMax = std::chrono::seconds(5);
 // waits meanwhile.
 inline constexpr Duration kThirdServerGrace = std::chrono::seconds(1);
 
-// Before a stream is created, one of its name in another domain gets this long to answer. Without a
-// subscriber to its subjects, there is no wait.
+// A call waits this long for the answer of a stream with the same subjects behind a leaf link: before it creates a
+// stream whose subjects have a subscriber, and at the first use of one in a domain that its subjects do not name.
 inline constexpr Duration kTwinProbeTime = std::chrono::milliseconds(500);
 
 // The wait of one pull. Without one, a pull could stay at the server for ever. The upper bound is

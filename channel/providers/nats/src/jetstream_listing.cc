@@ -39,8 +39,7 @@ class Listing : public std::enable_shared_from_this<Listing> {
 
  private:
   void ReadNames() {
-    const std::string filter =
-        query_.subscriber.empty() ? ">" : positions_.name + "." + Token(query_.subscriber);
+    const std::string filter = query_.subscriber.empty() ? ">" : "*." + Token(query_.subscriber);
     const Request names{.subject = positions_.info,
                         .payload = absl::StrCat(R"({"subjects_filter":")", filter, "\"}"),
                         .expected = {kNoStreamFound}};
@@ -180,15 +179,15 @@ class QueueListing : public std::enable_shared_from_this<QueueListing> {
   StoreListing result_;
 };
 
-// next_by_subj takes wildcards, and reading a message does not consume it.
+// next_by_subj takes wildcards, and reading a message does not consume it. The stream's root may be unknown.
+// A queue is read with ">": with any other wildcard, nats-server 2.9.10 hides a record after a later one was deleted.
 void ListRecordsFrom(Calls& calls, const CallPtr& call, const Resource& stream, PeekQuery query,
                      const std::shared_ptr<std::vector<StoredRecord>>& records,
                      const DurableStore::Done<std::vector<StoredRecord>>& done) {
-  Request next = GetMessage(
-      stream,
-      absl::StrCat(
-          R"("seq":)", std::max<uint64_t>(query.from, 1), R"(,"next_by_subj":")", stream.name, ".",
-          query.pattern.empty() ? "job" : Tokens(query.pattern, /*wildcards=*/true), "\""));
+  const std::string filter =
+      query.pattern.empty() ? ">" : "*." + Tokens(query.pattern, /*wildcards=*/true);
+  Request next = GetMessage(stream, absl::StrCat(R"("seq":)", std::max<uint64_t>(query.from, 1),
+                                                 R"(,"next_by_subj":")", filter, "\""));
   if (call->needs.empty()) next.expected.insert(kNoStreamFound);  // else the call creates it again
   calls.Ask(call, next, [=, &calls](const Answer& found) {
     if (found.error.ok()) records->push_back(found.message);

@@ -36,10 +36,10 @@ StatusOr<std::string_view> ToResult(const NatsAnswer& answer) {
 
 std::string_view View(const char* text) { return text == nullptr ? "" : text; }
 
-// Returns true for the requests that create or describe a stream or a consumer.
+// Returns true for the requests that create or describe a stream or a consumer, or describe the account.
 bool IsSetUp(std::string_view subject) {
   return subject.starts_with("$JS.API.") &&
-         (subject.find(".CREATE.") != subject.npos || subject.find(".INFO.") != subject.npos);
+         (subject.find(".CREATE.") != subject.npos || subject.find(".INFO") != subject.npos);
 }
 
 class Client final : public NatsClient {
@@ -94,6 +94,16 @@ class Client final : public NatsClient {
     if (IsSetUp(subject)) done = UntilForbidden(subject, std::move(done));
     requests_.Send({std::move(subject), std::move(headers), std::move(payload)}, timeout,
                    [done = std::move(done)](const NatsAnswer& answer) { done(ToResult(answer)); });
+  }
+
+  void RequestSecondAnswer(std::string subject, Headers headers, Duration timeout,
+                           std::function<void(StatusOr<std::string_view>)> done) override {
+    const auto finish = [done = std::move(done)](const NatsAnswer& last) { done(ToResult(last)); };
+    requests_.Send({std::move(subject), std::move(headers), ""}, timeout,
+                   [this, timeout, finish](const NatsAnswer& first) {
+                     if (first.kind != NatsAnswer::Kind::kAnswered) return finish(first);
+                     requests_.AwaitAnother(first, timeout, finish);
+                   });
   }
 
   void Publish(const std::string& subject, const std::string& reply,

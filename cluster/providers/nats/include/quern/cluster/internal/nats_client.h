@@ -74,6 +74,10 @@ class NatsClient {
   virtual void Request(std::string subject, Headers headers, std::string payload, Duration timeout,
                        std::function<void(StatusOr<std::string_view>)> done) = 0;
 
+  // Acts as Request() with an empty payload, but `done` gets the answer that follows the first one within `timeout`.
+  virtual void RequestSecondAnswer(std::string subject, Headers headers, Duration timeout,
+                                   std::function<void(StatusOr<std::string_view>)> done) = 0;
+
   // Sends a message, which may be lost. `reply` may be empty.
   virtual void Publish(const std::string& subject, const std::string& reply,
                        std::string_view payload) = 0;
