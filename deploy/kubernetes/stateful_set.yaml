@@ -48,8 +48,8 @@ spec:
                 fieldRef: {fieldPath: metadata.name}
             - {name: QUERN_CLUSTER, value: shop}
             - {name: QUERN_CONTROL_PLANE, value: "tls://nats.example:4222"}
-            # Keep this only if each of those servers has sync_interval: always, which a node cannot see.
-            - {name: QUERN_NATS_SYNCS_ALWAYS, value: "yes"}
+            # Enable this once each of those servers has sync_interval: always, which a node cannot see. Until then it refuses to start.
+            #- {name: QUERN_NATS_SYNCS_ALWAYS, value: "yes"}
             - {name: QUERN_CONTROL_PLANE_CREDENTIALS_FILE, value: /etc/shop/nats.credentials}
             # For a QUERN_STATE_STORE in PostgreSQL. libpq ignores a password file with the mode of the mounted secrets.
             - name: PGPASSWORD

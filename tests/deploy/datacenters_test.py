@@ -41,6 +41,19 @@ class DeployCommandTest(unittest.TestCase):
         self.assertEqual(sorted(shown), ["nats.conf", "shop-nats.service", "shop.env", "shop.service"])
         self.assertEqual(shown, {name: self.files()[f"hosts/eu-1/{name}"] for name in shown})
 
+    def test_the_files_state_that_nats_syncs_only_for_servers_that_they_configure_so(self):
+        self.deploy("de=de-1,de-2,de-3 fr=fr-1,fr-2,fr-3 us=us-1,us-2,us-3 witness=w-1 eu-witness=w-2 --region eu=de,fr")
+        files = self.files()
+        statement = re.compile(r"^[^#\n]*QUERN_NATS_SYNCS_ALWAYS\W+(value\W+)?yes", re.MULTILINE)
+
+        named = {server for text in files.values() if statement.search(text) for server in re.findall(r"(?:tls|nats)://([\w-]+:\d+)", text)}
+        syncing = {Path(name).parent.name + re.search(r'^listen: ".*(:\d+)"', text, re.MULTILINE)[1]
+                   for name, text in files.items() if re.search(r"^jetstream {[^}]*^  sync_interval: always$", text, re.MULTILINE)}
+        shipped = [path for path in EXAMPLE.parent.rglob("*") if path.is_file() and statement.search(path.read_text())]
+
+        self.assertEqual((len(named), named), (6, syncing))
+        self.assertEqual(shipped, [EXAMPLE / "eu-1/shop.env"])
+
     def test_each_way_to_write_the_list_gives_the_same_hosts(self):
         (self.root / "a.txt").write_bytes(b"\xef\xbb\xbf[eu]\r\neu-1 # first\r\neu-2\r\neu-3\r\n\r\n[us]\r\nus-1;us-2;us-3\r\n[witness]\r\nwitness-1")
         (self.root / "b.txt").write_text("us:\n  - us-1\n  - us-2\n  - us-3\neu : eu-1 eu-2 eu-3\nwitness:witness-1\n")
