@@ -115,7 +115,7 @@ void AddDemoOptions(CLI::App* app, DemoOptions* options, std::string* kill, std:
                 "encrypt the connections between all processes, with a new key")
       ->group("Datacenters");
   app->add_option("--compress", options->compression,
-                  "zstd, brotli, gzip or none; auto is zstd between datacenters")
+                  "zstd, brotli, gzip or none; auto is zstd between datacenters without TLS")
       ->transform(Compression())
       ->type_name("NAME")
       ->capture_default_str()

@@ -96,6 +96,21 @@ TEST(WireTest, ByDefaultOnlyLongCompressibleFramesBetweenDatacentersAreCompresse
   EXPECT_GT(saved_after(far, std::string(5000, 'x')), 4000u);
 }
 
+TEST(WireTest, ByDefaultNothingIsCompressedBehindAProxyWithTls) {
+  TwoPeers two;
+  SimPeer& far = two.cluster.Add("far", [](Network::Options& options) {
+    options.identity.datacenter = "far";
+    options.identity.advertised_address = "wss://shop.example/far";
+  });
+  Outcome outcome;
+
+  far.network->Ask(two.a.address(), Letter(std::string(5000, 'x')), outcome.Take());
+  two.cluster.time.RunFor(1s);
+
+  EXPECT_EQ(outcome.reply.body.size(), 5004u);
+  EXPECT_EQ(two.a.network->stats().bytes_saved + far.network->stats().bytes_saved, 0u);
+}
+
 TEST(WireTest, EachReceiverKeepsItsOrderOnSeveralLanes) {
   SimCluster cluster(1);
   cluster.net.SetDefaultLink({.delay = 50us, .jitter = 2ms});

@@ -3,6 +3,8 @@
 #include <atomic>
 #include <utility>
 
+#include <absl/strings/match.h>
+
 #include "asio/io_limits.h"
 #include "connection/wire_convert.h"
 #include "lanes/lane_relay.h"
@@ -241,7 +243,18 @@ void Channel::Open() {
   channels_.OnOpen(*this, connection_.peer());
 }
 
-// An algorithm is chosen even if messages are not compressed, because a link may want one.
+// The TLS of a WebSocket may end at a proxy, so only an address shows it.
+bool Channel::IsEncrypted(const PeerHello& peer) const {
+  const auto is_wss = [](const std::string& url) {
+    return absl::StartsWithIgnoreCase(url, "wss:");
+  };
+  return proof != nullptr || stream_->peer_identity() != nullptr || is_wss(dialled.address) ||
+         is_wss(env_->local.identity.advertised_address) ||
+         is_wss(peer.identity.advertised_address);
+}
+
+// An algorithm is chosen even if messages are not compressed, because a link may want one. Inside encryption, the size
+// of a compressed frame shows whether a chosen text matches a secret beside it (CRIME), so that is never the default.
 void Channel::ChooseCompression(const PeerHello& peer) {
   const std::string wanted = CompressionOf(env_->wire);
   const auto choice = env_->local.compressors->Choose(wanted, peer.compressors);
@@ -251,7 +264,8 @@ void Channel::ChooseCompression(const PeerHello& peer) {
   const std::string& here = env_->local.identity.datacenter;
   const std::string& there = peer.identity.datacenter;
   const bool is_far = !here.empty() && !there.empty() && here != there;
-  connection_.encoder().set_compress(wanted == "auto" ? is_far : wanted != "none");
+  connection_.encoder().set_compress(wanted == "auto" ? is_far && !IsEncrypted(peer)
+                                                      : wanted != "none");
 }
 
 CloseReason Channel::OnFrame(FrameType type, std::string_view body) {

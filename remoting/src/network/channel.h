@@ -124,6 +124,7 @@ class Channel final : public StreamEvents, private ConnectionActions {
   void Relay(std::string_view bytes);
   void Open();
   void End(StreamEnd how, CloseReason reason);
+  bool IsEncrypted(const PeerHello& peer) const;
   void ChooseCompression(const PeerHello& peer);
   void WriteCompressed(std::span<const std::string_view> parts);
 

@@ -9,6 +9,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "quern/remoting/compressor.h"
 #include "quern/remoting/limits.h"
 #include "quern/remoting/network.h"
 #include "remoting/security/secret_files.h"
@@ -83,6 +84,30 @@ TEST_F(SecureNetworkTest, LargeMessagesArriveInPieces) {
   cluster_.time.RunFor(seconds(5));
 
   EXPECT_EQ(b.bodies(), (std::vector<std::string>{body, "after it"}));
+}
+
+TEST_F(SecureNetworkTest, AnEncryptedConnectionIsCompressedOnlyByANodeThatNamesAnAlgorithm) {
+  if (BuiltInCompressors().empty()) GTEST_SKIP() << "built without compression";
+  const auto add = [&](const std::string& name, std::string_view compression) -> SimPeer& {
+    return cluster_.Add(name, [&](Network::Options& options) {
+      options.security = files_.Keys(name, Key(1));
+      options.identity.datacenter = name;
+      options.wire.compression = compression;
+    });
+  };
+  SimPeer& usual = add("a", WireOptions().compression);
+  SimPeer& named = add("b", BuiltInCompressors().front()->name());
+  const std::string large(2 << 20, 'x');
+
+  for (const std::string& body : {large.substr(0, 5000), large}) {
+    usual.network->Tell(named.address(), Letter(body));
+    named.network->Tell(usual.address(), Letter(body));
+  }
+  cluster_.time.RunFor(seconds(5));
+
+  EXPECT_EQ(named.bodies().size() + usual.bodies().size(), 4u);
+  EXPECT_EQ(usual.network->stats().bytes_saved, 0u);
+  EXPECT_GT(named.network->stats().bytes_saved, large.size() / 2);
 }
 
 // A node that dials another one, and what both of them notice.
