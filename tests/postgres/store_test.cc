@@ -229,6 +229,41 @@ TEST(PostgresStoreTest, BeyondLoopbackAServerWithoutTlsNeedsAnSslmode) {
   EXPECT_THAT(PostgresStateStore::Open({.url = url + "?sslmode=disable"}).status(), IsOk());
 }
 
+TEST(PostgresStoreTest, BeyondLoopbackOnlyAServerWithATrustedCertificateForItsHostIsUsed) {
+  Server server;
+  const std::string files = server.folder() + "/postgres/";
+  const auto certify = [&](const std::string& name, const std::string& address) {
+    const auto command = LocalPostgres::AsServerUser(
+        {"openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=" + name,
+         "-addext", "subjectAltName=IP:" + address, "-keyout", files + name + ".key", "-out",
+         files + name});
+    ASSERT_EQ(support::Subprocess::Start({.command = command, .search_path = true})->Reap().number,
+              0);
+  };
+  const auto serve = [&](const std::string& name) {
+    ASSERT_EQ(server.Sql("ALTER SYSTEM SET ssl = on"), "");
+    ASSERT_EQ(server.Sql("ALTER SYSTEM SET ssl_cert_file = '" + files + name + "'"), "");
+    ASSERT_EQ(server.Sql("ALTER SYSTEM SET ssl_key_file = '" + files + name + ".key'"), "");
+    server->Stop();
+    ASSERT_THAT(server->Restart(), IsOk());
+  };
+  const auto open = [&](const std::string& query) {
+    const std::string url = server->url("0.0.0.0:" + std::to_string(server->port())) + query;
+    return Connection::Open(Address::Parse({.url = url}).value()).status();
+  };
+  const auto is_refused = StatusIs(Code::kUnavailable, HasSubstr("sslrootcert=FILE"));
+  certify("right", "0.0.0.0");
+  certify("other", "127.0.0.2");
+
+  serve("other");
+  EXPECT_THAT(open(""), is_refused);
+  EXPECT_THAT(open("?sslrootcert=" + files + "right"), is_refused);
+  EXPECT_THAT(open("?sslrootcert=" + files + "other"), is_refused);
+  EXPECT_THAT(open("?sslmode=require"), IsOk());
+  serve("right");
+  EXPECT_THAT(open("?sslrootcert=" + files + "right"), IsOk());
+}
+
 TEST(PostgresStoreTest, TheDefaultOfTlsReplacesNoChoiceAndCoversAServiceFile) {
   const TempFolder folder;
   const std::string file = folder.path() + "/services";
@@ -239,7 +274,7 @@ TEST(PostgresStoreTest, TheDefaultOfTlsReplacesNoChoiceAndCoversAServiceFile) {
   };
 
   for (const char* rest : {"localhost,0.0.0.0/a", "localhost?hostaddr=0.0.0.0", "?service=far"})
-    EXPECT_EQ(mode(rest), "require") << rest;
+    EXPECT_EQ(mode(rest), "verify-full") << rest;
   for (const char* rest : {"/a", "127.0.0.1,[::1]/a", "%2Frun/a", "?service=strict"})
     EXPECT_EQ(mode(rest), "") << rest;
   EXPECT_EQ(mode("0.0.0.0?sslmode=prefer"), "prefer");

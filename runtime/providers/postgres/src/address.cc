@@ -106,7 +106,7 @@ Address::Parameters Completed(Address::Parameters given) {
   return TakeOptions(PQconninfo(connection.get()));
 }
 
-// Returns true if libpq's default, `prefer`, would fall back to clear text on a network.
+// Returns true if libpq's default, `prefer`, would trust any server on a network, even one without TLS.
 bool NeedsTls(const Address::Parameters& given) {
   const auto named = given.find("sslmode");
   if (named != given.end() && !named->second.empty()) return false;
@@ -171,7 +171,7 @@ StatusOr<Address> Address::Parse(const PostgresStateStoreOptions& options) {
   const std::string url = "postgresql://" + TakeOwnParameters(std::string(rest), address);
   if (Status read = ReadParameters(url, address); !read.ok()) return read;
   address.has_default_tls = NeedsTls(address.parameters);
-  if (address.has_default_tls) address.parameters["sslmode"] = "require";
+  if (address.has_default_tls) address.parameters["sslmode"] = "verify-full";
   address.has_default_connect_timeout = !address.parameters.contains("connect_timeout") &&
                                         std::getenv("PGCONNECT_TIMEOUT") == nullptr;
   address.checks_writable = !OnePerHost(address.parameters).empty() &&

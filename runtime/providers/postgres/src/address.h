@@ -38,7 +38,7 @@ struct Address {
   int connections = 0;
   bool has_default_connect_timeout = false;
   bool checks_writable = false;  // Connection::Open() refuses a read-only server in place of libpq
-  bool has_default_tls = false;  // sslmode is `require` because a host is beyond loopback
+  bool has_default_tls = false;  // sslmode is `verify-full` because a host is beyond loopback
   bool demands_fsync = false;    // both as in PostgresStateStoreOptions
   bool demands_synchronous_standby = false;
   // A connection may outlive its address.

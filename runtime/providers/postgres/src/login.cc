@@ -93,10 +93,12 @@ Status LogIn(const Address& address, absl::FunctionRef<Duration()> patience,
     if (is_connected) return absl::OkStatus();
   }
   std::string error = absl::StrJoin(errors, " ");
-  if (address.has_default_tls && absl::StrContains(error, "SSL")) {
+  if (address.has_default_tls &&
+      (absl::StrContains(error, "SSL") || absl::StrContains(error, "certificate"))) {
     error +=
-        "; beyond loopback the default is sslmode=require: give the server a certificate, or "
-        "accept clear text with ?sslmode=disable in the URL";
+        "; beyond loopback the default is sslmode=verify-full: give the server a certificate for "
+        "its host and name its CA with ?sslrootcert=FILE in the URL, or accept an unverified "
+        "server with ?sslmode=require, or clear text with ?sslmode=disable";
   }
   return absl::UnavailableError(error);
 }

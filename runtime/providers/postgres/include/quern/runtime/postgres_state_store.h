@@ -39,7 +39,7 @@ inline constexpr int kPostgresConnectionsMax = 64;
 
 struct PostgresStateStoreOptions {
   // postgres://USER:PASSWORD@HOST:PORT/DATABASE, with libpq's parameters, variables and ~/.pgpass. The first host that accepts writes is used. Two more parameters replace the options of their names:
-  // `schema` and `connections`. If a host is beyond loopback, the default of `sslmode` is `require`.
+  // `schema` and `connections`. If a host is beyond loopback, the default of `sslmode` is `verify-full`.
   std::string url;
   // Separates the states of the clusters in one schema. That of a datacenter is "CLUSTER.DATACENTER".
   std::string cluster = "default";
