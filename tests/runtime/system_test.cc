@@ -106,6 +106,35 @@ TEST(SystemOptionsTest, EachWrongOptionIsNamed) {
   EXPECT_THAT(WhatIsWrongWith({.eviction = {.every = -1s}}), HasSubstr("::eviction.every"));
 }
 
+struct LimitedApi : Protocol<int(int)> {
+  static constexpr std::string_view kKind = "system.limited";
+  using Arguments = int;
+};
+template <typename Base>
+struct Limited : Base {
+  Limited() = default;
+  explicit Limited(int /*arguments*/) {}
+  int On(const int& number) { return number; }
+};
+
+// std::chrono::seconds::max() wraps around to -1 s.
+TEST(SystemOptionsTest, ANegativeDurationOfAnActorOrAKindIsRefusedByName) {
+  System system(SystemOptions{.workers = 1});
+  const auto says = [](const Status& status) { return std::string(status.message()); };
+  using AsActor = Limited<Actor<LimitedApi>>;
+  using AsGrain = Limited<Grain<LimitedApi>>;
+
+  EXPECT_THAT(says(system.Spawn<Node>({.start_timeout = -1s}, "a").status()),
+              HasSubstr("::start_timeout"));
+  EXPECT_THAT(says(system.Spawn<Node>({.passivate_after = -1s}, "b").status()),
+              HasSubstr("::passivate_after"));
+  EXPECT_THAT(says(system.HostActor<AsActor>({.profiles = {{"p", {.timeout = -1s}}}})),
+              HasSubstr("::timeout"));
+  EXPECT_THAT(says(system.Host<AsGrain>({.idle_timeout = -1s})), HasSubstr("idle_timeout"));
+  EXPECT_THAT(says(system.Host<AsGrain>({.activate_timeout = -1s})), HasSubstr("activate_timeout"));
+  EXPECT_THAT(says(system.Host<AsGrain>({.state_timeout = -1s})), HasSubstr("state_timeout"));
+}
+
 TEST(SystemOptionsTest, WorkersHaveNamesAndRunOnTheGivenCpus) {
   cpu_set_t allowed;
   CPU_ZERO(&allowed);

@@ -44,6 +44,10 @@ class StoreBackend final : public channel::DurableBackend {
     if (options.retry_delay > durable_limits::kVisibilityMax) {
       return Refuse(queue, "retry_delay is longer than 24 h");
     }
+    if (options.retry_delay < Duration::zero()) return Refuse(queue, "retry_delay is negative");
+    if (options.extend_up_to < Duration::zero() && options.extend_up_to != kExtensionAutomatic) {
+      return Refuse(queue, "extend_up_to is negative; for no limit use quern::Duration::max()");
+    }
     return Start(queue, *inlet,
                  std::make_shared<JobTaker>(tasks_.link(), queue, inlet, logger_, on_stalled_));
   }

@@ -166,7 +166,10 @@ Status CheckStop(const ClusterNodeOptions& options) {
   if (options.stop_pause > std::max(options.system.stop_timeout / 2, Duration::zero())) {
     return Invalid("stop_pause", "it may be at most half of " + OptionName("stop_timeout"));
   }
-  return cluster::CheckTimeout(OptionName("stop_handler_timeout"), options.stop_handler_timeout);
+  Status valid = cluster::CheckTimeout(OptionName("stop_pause"), options.stop_pause);
+  valid.Update(
+      cluster::CheckTimeout(OptionName("stop_handler_timeout"), options.stop_handler_timeout));
+  return valid;
 }
 
 // The other nodes could not dial this one.

@@ -9,6 +9,7 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "actor/spawn_durations.h"
 #include "actor/supervisor_policy.h"
 #include "actor/terminated.h"
 #include "cell/dead_letters.h"
@@ -66,6 +67,7 @@ StatusOr<CellPtr<ActorNode>> ActorCell::Spawn(ActorNode& parent, const SpawnRequ
     if (Status valid = ActorName::Validate(*request.name); !valid.ok()) return valid;
   }
   if (options != nullptr) {
+    if (Status valid = CheckDurations(*options); !valid.ok()) return valid;
     if (Status valid = options->supervisor.Validate(); !valid.ok()) return valid;
     StatusOr<std::unique_ptr<PolicyMailbox>> made = PolicyMailbox::Make(options->mailbox);
     if (!made.ok()) return made.status();

@@ -94,10 +94,11 @@ Status GrainKind::Check() const {
     return absl::InvalidArgumentError(absl::StrCat("host ", kind, ": ", what...));
   };
   if (Status valid = GrainId(kind, "key").Validate(); !valid.ok()) return valid;
-  if (options.idle_timeout <= Duration::zero() || options.state_timeout <= Duration::zero() ||
-      options.activate_timeout <= Duration::zero()) {
-    return wrong("a timeout must be positive; kNeverIdle keeps a grain active");
-  }
+  if (options.idle_timeout <= Duration::zero())
+    return wrong("idle_timeout must be positive; kNeverIdle keeps a grain active");
+  if (options.state_timeout <= Duration::zero()) return wrong("state_timeout must be positive");
+  if (options.activate_timeout <= Duration::zero())
+    return wrong("activate_timeout must be positive");
   if (options.activate_tries < 1 || options.activate_tries > kActivateTriesMax) {
     return wrong("activate_tries must be from 1 to ", kActivateTriesMax);
   }

@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "actor/spawn_durations.h"
 #include "named/name_grain.h"
 
 namespace quern::internal {
@@ -20,6 +21,7 @@ Status NamedKind::Host(System& system, const HostedActorKind& actors, NamedKindO
   if (options.move_timeout < Duration::zero()) {
     return absl::InvalidArgumentError(what + "move_timeout must not be negative");
   }
+  if (Status valid = CheckHosted(options.actor); !valid.ok()) return valid;
   const auto kind = std::make_shared<NamedKind>(actors, std::move(options));
   if (actors.wire->kind.empty() || !GrainId(kind->kind_, "name").Validate().ok()) {
     return absl::InvalidArgumentError(what + "the kind needs 1 to 52 characters of a-z 0-9 . _ -");

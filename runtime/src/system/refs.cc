@@ -8,6 +8,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "actor/actor_cell.h"
+#include "actor/spawn_durations.h"
 #include "grain/grain_host.h"
 #include "grain/grain_proxy.h"
 #include "named/name_proxy.h"
@@ -131,6 +132,7 @@ Status RefuseHooks(std::string_view class_name, std::string_view mistake) {
 
 Status HostKind(SystemCore* core, const HostedActorKind& kind) {
   if (core->foreign()) return core->ForeignError();
+  if (Status valid = CheckHosted(*kind.options); !valid.ok()) return valid;
   return core->actor_kinds().Add(kind);
 }
 

@@ -7,6 +7,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "actor/ended_actor.h"
+#include "actor/spawn_durations.h"
 #include "cell/turn.h"
 #include "network/hosted_options.h"
 #include "network/proxy_cell.h"
@@ -60,6 +61,7 @@ void Remember(SystemCore& core, Cell& cell, const ActorSpawn& spawn, SpawnNote n
 StatusOr<CellPtr<Cell>> SpawnRemote(SystemCore* core, const SpawnPlace& where,
                                     std::string_view name, const WireTable& wire,
                                     std::string arguments, const SpawnOptions& options) {
+  if (Status valid = CheckDurations(options); !valid.ok()) return valid;
   if (Status saved = AwaitOtherWork(); !saved.ok()) return saved;
   const auto note = std::make_shared<SpawnNote>();  // the router may answer after the deadline
   const ActorSpawn spawn{.datacenter = where.datacenter,

@@ -235,6 +235,10 @@ TEST_F(DurableChannelTest, RefusalsHaveTheirReasons) {
               StatusIs(Code::kInvalidArgument, AllOf(HasSubstr("string"), HasSubstr("int64"))));
   EXPECT_THAT(process_->Receive<Text>("jobs", {.delivery = kDurable, .prefetch = 0}),
               StatusIs(Code::kInvalidArgument, HasSubstr("prefetch")));
+  EXPECT_THAT(process_->Receive<Text>("jobs", {.delivery = kDurable, .retry_delay = Duration(-1)}),
+              StatusIs(Code::kInvalidArgument, HasSubstr("retry_delay")));
+  EXPECT_THAT(process_->Receive<Text>("jobs", {.delivery = kDurable, .extend_up_to = Duration(-1)}),
+              StatusIs(Code::kInvalidArgument, HasSubstr("extend_up_to")));
   EXPECT_THAT(
       process_->Send<Text>("jobs", {.delivery = kDurable, .choice = ReceiverChoice::kBroadcast}),
       StatusIs(Code::kInvalidArgument, HasSubstr("durable topic")));

@@ -287,6 +287,14 @@ TEST_F(ConfigTest, AStartRefusesAPauseThatLeavesTooLittleTime) {
               StartsWith("q.toml:1: stop_pause (QUERN_STOP_PAUSE): it may be at most half of"));
 }
 
+TEST_F(ConfigTest, AStartRefusesANegativePause) {
+  ClusterNodeOptions options;
+  options.stop_pause = -1s;
+
+  EXPECT_THAT(std::string(internal::CompleteOptions(options).status().message()),
+              StartsWith("stop_pause (QUERN_STOP_PAUSE) is below zero"));
+}
+
 TEST_F(ConfigTest, NoErrorShowsASecret) {
   for (const char* text :
        {"control_plane = nats://u:hunter2@a", "control_plane = \"nats://u:hunter2",
