@@ -77,7 +77,7 @@ class TransactionStoreTest : public ::testing::TestWithParam<std::string> {
     const Status able =
         Transfer(node_->system(), {{{"first", 1}, {"second", -1}}}, kPatience).status();
     if (able.ok()) return;
-    ASSERT_THAT(able, StatusIs(Code::kFailedPrecondition, ::testing::HasSubstr("2.12")));
+    ASSERT_THAT(able, StatusIs(Code::kFailedPrecondition, ::testing::HasSubstr("2.15.2")));
     GTEST_SKIP() << able;
   }
 

@@ -24,8 +24,8 @@ constexpr size_t kWrittenBytesMax = 4 << 20;
 constexpr Duration kStreamUpdateTimeout = std::chrono::seconds(2);
 
 constexpr char kNoAtomicBatches[] =
-    "NATS before 2.12 has no atomic batches: upgrade nats-server, or set state_store "
-    "(QUERN_STATE_STORE) to a PostgreSQL database";
+    "NATS before 2.12 has no atomic batches: install nats-server 2.15.2 or later, or set "
+    "state_store (QUERN_STATE_STORE) to a PostgreSQL database";
 
 }  // namespace
 
