@@ -62,6 +62,12 @@ class RoutesTest(NodeTest):
         self.assertEqual(self.probe({"Cookie": "other=1; " + cookie.split(";")[0]})[1].decode(), f"||a/b/c|{text}|")
         self.assertIsNotNone(email.utils.parsedate_to_datetime(headers["Date"]).tzinfo)
 
+    def test_no_cache_may_keep_the_reply_of_a_route_unless_its_function_says_so(self):
+        answers = self.node.fetch("/lists/a/todos"), self.node.fetch("/hello/ann"), self.probe(header="cache-control", value="max-age=60")
+
+        self.assertEqual([(status, headers.get_all("Cache-Control")) for status, _, headers in answers],
+                         [(200, ["no-store"]), (200, ["no-store"]), (200, ["max-age=60"])])
+
     def test_a_text_cannot_break_out_of_a_header(self):
         for parameters in {"value": "a\r\nX-Evil: 1"}, {"value": "a\0"}, {"header": "X-Evil: 1\nX"}, {"header": "content-LENGTH", "value": "0"}:
             status, body, headers = self.probe(**parameters)

@@ -303,6 +303,17 @@ TEST_F(SafeDefaultsTest, AServiceSavesIntoMemoryOnlyIfItNamesThat) {
   }
 }
 
+TEST_F(SafeDefaultsTest, AServiceOnLocalSavesWithoutAFurtherSetting) {
+  options_.control_plane = "local";
+  options_.data = data_;
+  options_ = Configure(0, nullptr, options_);
+  options_.allow_old_nats_server = false;
+
+  ASSERT_EQ(Add(*Start(), 5).value(), 5);
+
+  EXPECT_EQ(Add(*Start(), 1).value(), 6);
+}
+
 TEST_F(SafeDefaultsTest, AnOldNatsServerIsRefusedUnlessItIsAllowed) {
   const auto server = cluster::NatsServer::Start({.data_folder = data_}).value();
   const bool is_old =

@@ -243,6 +243,8 @@ TEST_P(ExtremesTest, AFieldWithALongValueBecomesUnique) {
 
   EXPECT_THAT(Put("a", Sample{.text = "ann"}), IsOk());
   EXPECT_THAT(Put("b", Sample{.text = Noise(4000)}), StatusIs(Code::kAlreadyExists));
+  EXPECT_THAT(Put("long", Sample{.text = "corrected"}), IsOk());
+  EXPECT_THAT(Put("b", Sample{.text = Noise(4000)}), IsOk());
 }
 
 enum class Fault : int32_t { kNone = 0, kHidden = 123'457 };

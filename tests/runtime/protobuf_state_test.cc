@@ -145,4 +145,9 @@ TEST(ProtobufStateTest, ACodecOfTheProgramIsCheckedToo) {
   EXPECT_EQ(store(std::vector{Word{"tea"}, Word{}}), store(Word{}));
 }
 
+// The variables of templates may be initialised after this one.
+const std::string name_before_main(quern::Codec<codec_test::Line>::kName);
+
+TEST(ProtobufNameTest, ItExistsBeforeMain) { EXPECT_EQ(name_before_main, "codec_test.Line"); }
+
 }  // namespace protobuf_state

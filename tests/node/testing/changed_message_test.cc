@@ -1,6 +1,7 @@
-// Two nodes whose programs have different versions of a message and its reply.
+// Nodes whose programs have different versions of a message, its reply or a state.
 
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include <gmock/gmock.h>
@@ -9,6 +10,7 @@
 #include "quern/ask_many.h"
 #include "quern/channels.h"
 #include "quern/gossip/message.h"
+#include "quern/runtime/state.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/test_cluster.h"
 #include "quern/topics.h"
@@ -34,6 +36,12 @@ struct RetypedOrder {
   static constexpr std::string_view kQuernName = "shop.Order";
   int64_t amount = 0;
   double cents = 0;
+};
+struct ReplacedOrder {
+  static constexpr std::string_view kQuernName = "shop.Order";
+  int64_t rebate = 0;
+  int64_t cents = 0;
+  int64_t amount = 0;
 };
 struct OldBill {
   int64_t total = 0;
@@ -105,6 +113,13 @@ TEST_F(ChangedMessageTest, AMessageThatCannotBeReadIsRefusedOrADeadLetter) {
   EXPECT_EQ(cluster_.system(1).dead_letters(DeadLetterReason::kFailed), 1U);
 }
 
+TEST_F(ChangedMessageTest, AFieldInThePlaceOfAnotherDoesNotGetItsValue) {
+  const auto till = sender_.Grain<TillApi<ReplacedOrder, NewBill>>("a");
+
+  EXPECT_THAT(till.Ask(ReplacedOrder{.rebate = 30}).status(),
+              StatusIs(Code::kDataLoss, HasSubstr("removed rebate")));
+}
+
 TEST_F(ChangedMessageTest, AHandlersErrorIsMarkedOnlyOnRequest) {
   const auto till = sender_.Grain<OldApi>("a");
   const AskOptions marked{.mark_handler_errors = true};
@@ -150,6 +165,70 @@ TEST(ForwardedMessageTest, AnOlderNodeForwardsTheFieldsThatItLacks) {
   cluster.RunFor(1s);
 
   EXPECT_EQ(till.Ask(NewOrder{}).value().total, 25);
+}
+
+struct WithDiscount {
+  int64_t visits = 0;
+  int64_t discount = 0;
+};
+struct WithoutDiscount {
+  int64_t visits = 0;
+};
+struct WithDebt {
+  int64_t visits = 0;
+  int64_t debt = 0;
+};
+struct Visit {};
+struct CustomerApi : Protocol<int64_t(Visit)> {
+  static constexpr std::string_view kKind = "customer";
+};
+// It answers with its debt.
+template <typename T>
+struct Customer : Grain<CustomerApi> {
+  StatusOr<int64_t> On(const Visit&) {
+    ++state->visits;
+    if constexpr (std::is_same_v<T, WithDiscount>) state->discount = 30;
+    if constexpr (std::is_same_v<T, WithDebt>) return state->debt;
+    return state.SaveThen(int64_t{0});
+  }
+  State<T> state{this};
+};
+
+// The standby has never activated the kind, so its own store has seen none of the releases.
+TEST(ChangedStateTest, AfterAFailoverANewFieldDoesNotGetTheValueOfARemovedOne) {
+  for (const HomeState place : {HomeState::kGlobalStore, HomeState::kMirrored}) {
+    const GrainOptions options{.placement = {.scope = GrainScope::kGlobal, .home_state = place}};
+    HostedKind release = KindOf<Customer<WithDiscount>>(options);
+    const auto configure = [&](int, ClusterNodeOptions& node) {
+      node.lease = 4s;
+      node.log = LogLevel::kOff;
+      node.kinds = {release};
+      node.home = [](const GrainId& id) { return id.kind == "customer" ? "eu" : ""; };
+    };
+    TestCluster cluster({.nodes = 1, .configure = configure, .datacenters = {"eu", "us"}});
+    const auto visit = [&](const char* key) {
+      return cluster.system(1).Grain<CustomerApi>(key).Ask(Visit{}, 1min).status();
+    };
+    const auto deploy = [&](const HostedKind& next) {
+      release = next;
+      for (const int node : {1, 0}) ASSERT_THAT(cluster.Stop(node), IsOk());
+      for (const int node : {0, 1}) cluster.Restart(node);
+      ASSERT_THAT(cluster.Settle(), IsOk());
+      cluster.RunFor(20s);
+    };
+    ASSERT_THAT(visit("sleeper"), IsOk());
+    deploy(KindOf<Customer<WithoutDiscount>>(options));
+    ASSERT_THAT(visit("another"), IsOk());
+    deploy(KindOf<Customer<WithDebt>>(options));
+    const auto is_refused = StatusIs(Code::kDataLoss, HasSubstr("removed discount"));
+    EXPECT_THAT(visit("sleeper"), is_refused);
+
+    cluster.CrashDatacenter("eu");
+    cluster.RunFor(1min);
+
+    EXPECT_THAT(visit("sleeper"), is_refused);
+    EXPECT_THAT(visit("another"), IsOk());
+  }
 }
 
 }  // namespace quern::testing::changed_message_test
