@@ -104,6 +104,40 @@ TEST(HistoryNodeTest, AQueryThatCouldMissTheStoreOfAnotherDatacenterIsRefusedUnl
   EXPECT_THAT(query(*east, {.kind = "global"}), IsOk());
 }
 
+TEST(HistoryNodeTest, SelectReadsTheDatabaseThatHasTheRowsAndRefusesIfSeveralMay) {
+  postgres::Server own;
+  postgres::Server global;
+  const Projection table = ToTable();
+  const auto start = [&](const std::string& datacenter) {
+    ClusterNodeOptions options = NodeWith(
+        {KindOf<Account>({.keep_events = true}),
+         KindOf<Account>({.kind = "each", .placement = {.scope = GrainScope::kDatacenter}}),
+         table});
+    options.datacenter = datacenter;
+    options.global_control_plane = "embedded";
+    options.state_store = own->url();
+    options.global_state_store = global->url();
+    return ClusterNode::Start(options).value();
+  };
+  const auto west = start("west");
+  const auto east = start("east");
+  const auto select = [&](ProjectionOptions options) {
+    options.name = "table";
+    return ProjectToSql<Paid>(options, [](const Recorded<Paid>&, Sql&) {})
+        .Select<int64_t>(east->system(), "SELECT cents FROM paid");
+  };
+  using Rows = std::vector<std::tuple<int64_t>>;
+
+  ASSERT_THAT(PayOn(*west, "a", 7), IsOk());
+  ASSERT_THAT(table.AwaitCaughtUp(east->system(), kPatience), IsOk());
+
+  EXPECT_THAT(select({.kind = "account"}), IsOkAndHolds(Rows{{7}}));
+  EXPECT_THAT(select({.kind = "each"}),
+              StatusIs(Code::kFailedPrecondition, HasSubstr("select_source")));
+  EXPECT_THAT(select({.kind = "each", .select_source = 0}), IsOkAndHolds(Rows{}));
+  EXPECT_THAT(select({.kind = "each", .select_source = 2}), StatusIs(Code::kOutOfRange));
+}
+
 TEST(HistoryNodeTest, AProjectionOutlivesTheCrashOfItsReceiversNodeInATestCluster) {
   struct Shared : MemoryStateStore {
     bool seen_by_other_processes() const override { return true; }

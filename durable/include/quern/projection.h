@@ -68,6 +68,8 @@ struct ProjectionOptions {
   StateStore* state_store = nullptr;                     // GrainOptions::state_store of the kind
   // The names of types that only move the offset, although no History of this program has them any more.
   std::vector<std::string> leaves_out = {};
+  // The source that Select() reads, counted as in Progress(). Name one to accept that it has only a part of the rows.
+  std::optional<size_t> select_source = {};
 };
 
 // The progress in one source. A node has one source: its store. In a datacenter it has two: the store of
@@ -147,7 +149,8 @@ class Projection {
   // Returns the rows of a query on its tables. The values are bound as by Sql::Add(). Each of Columns is int64_t,
   // double, bool, std::string, WallTime or an optional of one. In a datacenter, it reads the store that has the kind.
   //   INVALID_ARGUMENT  The database refuses the text, it would write, or a column does not fit its type.
-  //   OUT_OF_RANGE      It has more than kSelectedRowsMax rows.
+  //   OUT_OF_RANGE      It has more than kSelectedRowsMax rows, or there is no such `select_source`.
+  //   FAILED_PRECONDITION  The rows may lie in several databases, and `select_source` is not set.
   template <typename... Columns, size_t N, typename... Values>
   StatusOr<std::vector<std::tuple<Columns...>>> Select(System& system, const char (&text)[N],
                                                        const Values&... values) const {

@@ -4,6 +4,7 @@
 
 #include "quern/runtime/internal/await_answer.h"
 #include "quern/runtime/internal/event_log.h"
+#include "quern/runtime/internal/foreign_stores.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/internal/table_guards.h"
@@ -38,6 +39,21 @@ StatusOr<Sources> SourcesOf(System& system, std::string_view kind, StateStore* s
 
 const GrainOptions* HostedOptions(System& system, std::string_view kind) {
   return internal::HostedOptionsOf(*system.Grain<internal::WakeStateApi>("any").cell(), kind);
+}
+
+// A home rule is code, so any grain of a kind with kAutomatic may be one that it ties to a datacenter.
+Spread SpreadOf(System& system, const std::string& kind) {
+  const auto& stores = system.Service<internal::ForeignStores>();
+  internal::ForeignStores::Facts facts = stores.Get();
+  const GrainOptions* const hosted = HostedOptions(system, kind);
+  const GrainScope scope = hosted != nullptr ? hosted->placement.scope : facts.scopes[kind];
+  const bool may_be_global =
+      scope == GrainScope::kGlobal || (scope == GrainScope::kAutomatic && facts.claims_homes);
+  const bool is_global = may_be_global && (scope == GrainScope::kGlobal || !stores.has_home_rule());
+  return {.in_own_store = !is_global,
+          .in_global_store = may_be_global,
+          .unseen = is_global && facts.shares_global_store ? "" : facts.datacenter,
+          .shares_global_store = facts.shares_global_store};
 }
 
 StatusOr<internal::KindDescription> Describe(System& system, internal::HistoryTables* tables,

@@ -3,6 +3,7 @@
 #ifndef QUERN_DURABLE_SRC_PROJECTION_HISTORY_CALLS_H_
 #define QUERN_DURABLE_SRC_PROJECTION_HISTORY_CALLS_H_
 
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -27,6 +28,15 @@ StatusOr<Sources> SourcesOf(System& system, std::string_view kind, StateStore* s
 
 // Returns null if this System does not host the kind.
 const GrainOptions* HostedOptions(System& system, std::string_view kind);
+
+// Says which stores may have the grains of a kind, as far as this node knows.
+struct Spread {
+  bool in_own_store = false;
+  bool in_global_store = false;
+  std::string unseen = {};  // another datacenter whose store may have some; empty if there is none
+  bool shares_global_store = false;
+};
+Spread SpreadOf(System& system, const std::string& kind);
 
 // Returns the description in a source, after `edit` if that is not null. Suspends a handler, or blocks a plain thread.
 StatusOr<internal::KindDescription> Describe(System& system, internal::HistoryTables* tables,

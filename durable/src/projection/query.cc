@@ -9,7 +9,6 @@
 #include "projection/page_search.h"
 #include "projection/query_plan.h"
 #include "quern/runtime/internal/await_answer.h"
-#include "quern/runtime/internal/foreign_stores.h"
 #include "quern/runtime/internal/json_writer.h"
 #include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/system_access.h"
@@ -21,22 +20,14 @@ using internal::JsonRow;
 using internal::JsonRows;
 using AddRow = internal::AddQueryRow;
 
-// A home rule is code, so any grain of a kind with kAutomatic may be one that it ties to another datacenter.
 Status CheckSeesAllStores(System& system, const std::string& kind) {
-  const auto& stores = system.Service<internal::ForeignStores>();
-  internal::ForeignStores::Facts facts = stores.Get();
-  if (facts.datacenter.empty()) return absl::OkStatus();
-  const GrainOptions* const hosted = HostedOptions(system, kind);
-  const GrainScope scope = hosted != nullptr ? hosted->placement.scope : facts.scopes[kind];
-  const bool is_global =
-      scope == GrainScope::kGlobal ||
-      (scope == GrainScope::kAutomatic && facts.claims_homes && !stores.has_home_rule());
-  if (is_global && facts.shares_global_store) return absl::OkStatus();
+  const Spread spread = SpreadOf(system, kind);
+  if (spread.unseen.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(
-      "it would miss the grains in the store of datacenter " + facts.datacenter +
+      "it would miss the grains in the store of datacenter " + spread.unseen +
       ": set QueryOptions::local to accept that" +
-      (facts.shares_global_store ? ", or host the kind with placement.scope = GrainScope::kGlobal"
-                                 : ""));
+      (spread.shares_global_store ? ", or host the kind with placement.scope = GrainScope::kGlobal"
+                                  : ""));
 }
 
 // Merges the pages of all sources. Nothing may follow the last row of a source that has more.

@@ -41,14 +41,30 @@ bool ReadColumn(const std::string& text, WallTime& value) {
 namespace projection {
 namespace {
 
+// The results of several databases cannot be merged, because the query may aggregate.
+StatusOr<size_t> SourceToRead(System& system, const ProjectionOptions& options, size_t sources) {
+  if (options.select_source.has_value()) return *options.select_source;
+  const Spread spread = SpreadOf(system, options.kind);
+  const bool is_split = sources > 1 && spread.in_own_store && spread.in_global_store;
+  if (spread.unseen.empty() && !is_split) return spread.in_global_store ? sources - 1 : 0;
+  return absl::FailedPreconditionError(absl::StrCat(
+      "Select() reads one database, but ",
+      is_split ? "the home rule divides the kind between this datacenter's store and the global one"
+               : "datacenter " + spread.unseen + " may have rows in another",
+      ": set ProjectionOptions::select_source to 0 (this datacenter) or 1 (global) to accept "
+      "that"));
+}
+
 StatusOr<internal::SqlRows> SelectTexts(System& system, const ProjectionOptions& options,
                                         const SqlStatement& statement) {
   const StatusOr<Sources> sources = SourcesOf(system, options.kind, options.state_store);
   if (!sources.ok()) return sources.status();
-  const GrainOptions* const hosted = HostedOptions(system, options.kind);
-  const bool is_global = hosted != nullptr && hosted->placement.scope == GrainScope::kGlobal;
-  internal::KindTables* const tables =
-      internal::KindTables::Of(is_global ? sources->back() : sources->front());
+  const StatusOr<size_t> source = SourceToRead(system, options, sources->size());
+  if (!source.ok()) return source.status();
+  if (*source >= sources->size())
+    return absl::OutOfRangeError(
+        absl::StrCat("it has no source ", *source, ": change select_source"));
+  internal::KindTables* const tables = internal::KindTables::Of((*sources)[*source]);
   if (tables == nullptr) return absl::FailedPreconditionError("its store runs no SQL");
   return internal::AwaitAnswer<internal::SqlRows>(system, options.timeout, [&](auto done) {
     tables->Select(statement, kSelectedRowsMax + 1, options.timeout, std::move(done));
