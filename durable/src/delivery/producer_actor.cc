@@ -103,13 +103,17 @@ class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed),
   }
 
   void On(const Linger&, Context& context) {
-    After(options().linger, LingerOver{});
+    After(has_own_linger() ? options().linger : kProducerLingerDefault, LingerOver{});
     Advance(context);
   }
 
+  // A grain cannot be watched, and never ends for good.
   void On(const LingerOver&, Context& context) {
-    End(absl::DeadlineExceededError("its handle was destroyed with " + queue_->Backlog()), context);
+    if (has_own_linger() || options().durable) return GiveUpLingering(context);
+    if (!context.Watch(*this, consumer_.ref).ok()) After(kProducerLingerDefault, LingerOver{});
   }
+
+  void On(const Terminated&, Context& context) { GiveUpLingering(context); }
 
   // If the read has failed, the claim decides.
   void On(const QueueFound& found, Context& context) {
@@ -199,6 +203,12 @@ class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed),
 
  private:
   const ProducerOptions& options() const { return queue_->options(); }
+
+  bool has_own_linger() const { return options().linger != Duration::max(); }
+
+  void GiveUpLingering(Context& context) {
+    End(absl::DeadlineExceededError("its handle was destroyed with " + queue_->Backlog()), context);
+  }
 
   static BusyQueues& BusyQueuesOf(Context& context) {
     return context.system().Service<Census>().busy_queues();

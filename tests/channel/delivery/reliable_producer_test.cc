@@ -335,6 +335,19 @@ TEST_F(ReliableProducerTest, ADestroyedHandleLingersWithoutCallbacks) {
   EXPECT_THAT(given_up_, ElementsAre());
 }
 
+TEST_F(ReliableProducerTest, ADestroyedHandleOutlastsALongOutageUnlessLingerIsSet) {
+  store_.Fail("log", absl::UnavailableError("the store is down"));
+  SendAll(Open(log_), UpTo(3));
+  SendAll(Open(log_, {.linger = 1min}), {7});
+  system_.RunFor(10min);
+
+  store_.Fail("log", absl::OkStatus());
+  system_.RunFor(1min);
+
+  EXPECT_EQ(Logged(), UpTo(3));
+  EXPECT_EQ(system_.Metrics().Value(metric_names::kDeliveryProducers), 0);
+}
+
 TEST_F(ReliableProducerTest, AStopOfTheSystemReportsTheUnconfirmedMessages) {
   const Producer producer = Open(Stopped());
   SendAll(producer, {7});

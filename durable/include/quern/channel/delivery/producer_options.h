@@ -46,8 +46,10 @@ struct ProducerOptions {
   // The producer ends if its tries have brought no progress for this long. Its unconfirmed messages
   // are given up, or stay in the durable queue.
   Duration give_up_after = Duration::max();
-  // After its handle is destroyed, the producer continues to send for at most this long.
-  Duration linger = kProducerLingerDefault;
+  // After its handle is destroyed, the producer continues to send for at most this long. By default
+  // it continues until all is confirmed. It ends after kProducerLingerDefault only if its queue is
+  // durable, or if its consumer is an actor that has ended.
+  Duration linger = Duration::max();
   // A message that has used tries for this long is parked in the system's durable store, and later
   // ones overtake it (docs/operate/parked.md). Without a store it holds them up. It excludes a limit
   // of `tries`, and needs a type with a name.
