@@ -99,7 +99,8 @@ void ChannelCore::SetNode(NodeName node) {
 bool ChannelCore::Unused() {
   Locked locked(*this);
   queue_.Expire(locked);
-  return roster_.senders().empty() && roster_.receivers().empty();
+  const bool owes_values = repeats() && returned_.waiting() != 0;
+  return roster_.senders().empty() && roster_.receivers().empty() && !owes_values;
 }
 
 ChannelStats ChannelCore::Stats() {

@@ -47,7 +47,7 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   void Shut(const CloseReason& reason);
   // Sets the name of this process in receipts.
   void SetNode(NodeName node);
-  // Returns true if no end is left.
+  // Returns true if no end is left, and no unread value waits that was sent at least once.
   bool Unused();
   ChannelStats Stats();
 

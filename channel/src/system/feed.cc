@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <memory>
+#include <vector>
 
 #include <absl/strings/str_cat.h>
 
@@ -56,6 +58,19 @@ class Retries {
   Time first_ = kNever;
   durable::Blockage blockage_;
 };
+
+// Replaces a value by the one in `bytes`. Returns false if they do not parse.
+bool DecodeOver(const ValueType& type, std::string_view bytes, void* value) {
+  size_t room = type.size + type.alignment;
+  std::vector<std::byte> memory(room);
+  void* decoded = memory.data();
+  std::align(type.alignment, type.size, decoded, room);
+  if (!type.decode(bytes, decoded).ok()) return false;
+  type.destroy(value);
+  type.move(value, decoded);
+  type.destroy(decoded);
+  return true;
+}
 
 // The work of one feed. It ends at the latest when it is destroyed, which also covers an actor that
 // is stopped before it has started.
@@ -135,14 +150,31 @@ class FeedLoop {
   // Passes on the value that was taken. This and the three ways to do it return false if the feed must end.
   bool Forward() {
     if (redelivery_ != nullptr) return DeliverUntilSettled();
+    if (NeedsEncodedCopy() && core().identity().type.encode == nullptr) return RefuseUnrepeatable();
     return courier_->handle().owes_confirmation() ? DeliverAndConfirm() : DeliverOrLose();
+  }
+
+  // A delivery consumes a value that cannot be copied, so only its bytes can repeat it.
+  bool NeedsEncodedCopy() const {
+    return !courier_->CanRepeat() && core().repeats() && redelivery_ == nullptr &&
+           !courier_->handle().owes_confirmation();
+  }
+
+  bool RefuseUnrepeatable() {
+    logger_->Log(
+        LogLevel::kError,
+        "a feed ends, because it cannot deliver at least once a type that has no Codec and "
+        "cannot be copied; send a std::shared_ptr, or use kAtMostOnce",
+        {{"channel", state_->channel}, {"actor", state_->target}});
+    core().PutBack(courier_->handle(), courier_->value(), courier_->origin());
+    return false;
   }
 
   // The sender has its receipt already, so only the feed can repeat the value or report its loss.
   bool DeliverOrLose() {
     std::optional<Status> status = Deliver();
     if (HasStopped(*status) && PutBack()) return false;
-    if (!status->ok() && core().repeats() && courier_->CanRepeat()) status = Repeat(*status);
+    if (!status->ok() && core().repeats() && is_intact_) status = Repeat(*status);
     if (!status.has_value()) return false;
     if (!status->ok()) {
       core().CountLost(1);
@@ -189,7 +221,7 @@ class FeedLoop {
 
   // Makes the value unread again. Returns false if the delivery has consumed it.
   bool PutBack() {
-    if (!courier_->CanRepeat()) return false;
+    if (!is_intact_) return false;
     core().PutBack(courier_->handle(), courier_->value(), courier_->origin());
     return true;
   }
@@ -253,13 +285,21 @@ class FeedLoop {
 
   // A stop must not take the value out of a local mailbox, nor wait for another node.
   Status DeliverOnce() {
-    return courier_->Deliver({.timeout = Duration::max(), .uninterruptible = !target_->is_proxy()});
+    const ValueType& type = core().identity().type;
+    std::string bytes;
+    const bool has_bytes =
+        NeedsEncodedCopy() && type.encode != nullptr && type.encode(courier_->value(), &bytes);
+    Status status =
+        courier_->Deliver({.timeout = Duration::max(), .uninterruptible = !target_->is_proxy()});
+    is_intact_ = courier_->CanRepeat() ||
+                 (has_bytes && !status.ok() && DecodeOver(type, bytes, courier_->value()));
+    return status;
   }
 
   Status Deliver() {
     return Watched([this] {
       Status status = DeliverOnce();
-      if (!absl::IsResourceExhausted(status) || !courier_->CanRepeat()) return status;
+      if (!absl::IsResourceExhausted(status) || !is_intact_) return status;
       const WaitContext context;
       const Time until = context.DeadlineAfter(PatienceWhileFull());
       for (int64_t tries = 1; absl::IsResourceExhausted(status) && context.Now() < until && Pause();
@@ -318,6 +358,7 @@ class FeedLoop {
   const internal::CellPtr<internal::Cell> target_;
   const std::shared_ptr<FeedState> state_;
   FeedGate& gate_;
+  bool is_intact_ = false;    // the last delivery has left the value in the courier
   System* system_ = nullptr;  // these five are set by Open()
   Logger* logger_ = nullptr;
   NetworkWake wake_;

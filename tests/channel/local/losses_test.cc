@@ -1,5 +1,6 @@
 // Values that were accepted within one process reach a receiver, or their loss is logged.
 
+#include <memory>
 #include <stdexcept>
 #include <string>
 #include <variant>
@@ -7,6 +8,24 @@
 
 #include "../../runtime/collecting_logger.h"
 #include "local_kit.h"
+
+namespace quern::testing {
+struct Boxed {
+  std::unique_ptr<int> number;
+};
+}  // namespace quern::testing
+
+template <>
+struct quern::Codec<quern::testing::Boxed> {
+  static constexpr std::string_view kName = "test.Boxed";
+  static void Encode(const testing::Boxed& boxed, std::string* out) {
+    Codec<int>::Encode(*boxed.number, out);
+  }
+  static Status Decode(std::string_view bytes, testing::Boxed* boxed) {
+    boxed->number = std::make_unique<int>();
+    return Codec<int>::Decode(bytes, boxed->number.get());
+  }
+};
 
 namespace quern::testing {
 namespace {
@@ -189,6 +208,52 @@ TEST_F(AcceptedValuesTest, ANameThatIsReusedForAnotherTypeLogsItsValues) {
   EXPECT_THAT(system_.Send<Order>("n"), IsOk());
 
   EXPECT_THAT(Losses(), ElementsAre(HasSubstr("channel=n values=3")));
+}
+
+TEST_F(AcceptedValuesTest, AtLeastOnceANameKeepsItsUnreadValuesFromOtherTypesAndNames) {
+  Filled(kAtLeastOnce);
+
+  EXPECT_THAT(system_.Send<Order>("n"), StatusIs(absl::StatusCode::kInvalidArgument));
+  for (size_t i = 0; i <= kChannelsMax; ++i)
+    ASSERT_THAT(system_.Send<int>(std::to_string(i)), IsOk());
+
+  EXPECT_THAT(Drain(Rx()), ElementsAre(1, 2, 3));
+}
+
+struct BoxApi : Protocol<void(Boxed), void(std::unique_ptr<Script>)> {};
+struct Unboxer : Actor<BoxApi> {
+  explicit Unboxer(Script* own) : script(own) {}
+  Status On(Boxed boxed) {
+    if (script->failures-- > 0) return script->error;
+    script->handled.push_back(*boxed.number);
+    return absl::OkStatus();
+  }
+  void On(std::unique_ptr<Script> /*value*/) { script->handled.push_back(0); }
+  Script* script;
+};
+
+TEST_F(AcceptedValuesTest, AtLeastOnceAMoveOnlyValueIsRepeatedFromItsBytes) {
+  script_ = {.failures = 2, .error = absl::UnavailableError("no database")};
+  const auto actor = system_.Spawn<Unboxer>("unboxer", &script_).value();
+  const Feed feed = system_.Receive<Boxed>("n")->ReceiveInto(actor).value();
+
+  system_.Send<Boxed>("n", kAtLeastOnce)->Send(Boxed{std::make_unique<int>(7)});
+  system_.RunFor(1min);
+
+  EXPECT_THAT(script_.handled, ElementsAre(7));
+}
+
+TEST_F(AcceptedValuesTest, AtLeastOnceAFeedLeavesAValueThatItCouldNotRepeat) {
+  using Pointer = std::unique_ptr<Script>;
+  const auto actor = system_.Spawn<Unboxer>("unboxer", &script_).value();
+  const Feed feed = system_.Receive<Pointer>("n")->ReceiveInto(actor).value();
+
+  system_.Send<Pointer>("n", kAtLeastOnce)->Send(std::make_unique<Script>());
+  system_.RunFor(1min);
+
+  EXPECT_THAT(script_.handled, IsEmpty());
+  EXPECT_THAT(log_.lines(), ElementsAre(HasSubstr("std::shared_ptr")));
+  EXPECT_EQ(system_.Receive<Pointer>("n")->size(), 1);
 }
 
 TEST_F(AcceptedValuesTest, ARestartLosesOnlyTheValueThatCausedIt) {
