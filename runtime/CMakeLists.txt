@@ -207,6 +207,7 @@ quern_cc_library(
     include/quern/runtime/internal/remote_erasures.h
     include/quern/runtime/internal/state_copies.h
     include/quern/runtime/internal/owed_wake_ups.h
+    include/quern/runtime/internal/unchecked_reads.h
     include/quern/runtime/internal/wake_up_users.h
     include/quern/runtime/internal/system_access.h
     include/quern/runtime/internal/wire_namesakes.h

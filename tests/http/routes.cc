@@ -198,8 +198,13 @@ void AddRoutes(quern::ClusterNodeOptions& options) {
   options.kinds.push_back(quern::KindOf<Session>());
   const quern::ClusterNodeOptions set =
       quern::ClusterNode::FromEnvironment(options).value_or(options);
-  if (!set.control_plane.starts_with("nats") || !set.state_store.empty())  // NATS keeps no events
+  if (!set.control_plane.starts_with("nats") || !set.state_store.empty()) {  // NATS keeps no events
     options.kinds.push_back(quern::KindOf<Room>({.keep_replies = 1h, .keep_events = true}));
+    options.kinds.push_back(
+        quern::KindOf<Room>({.kind = "vault",
+                             .filters = {std::make_shared<quern::GrainFilter>()},
+                             .keep_events = true}));
+  }
   const std::vector<quern::Exposed> routes = {
       quern::ExposeRoute<TodosApi, List>("GET /lists/{key}/todos"),
       quern::ExposeRoute<TodosApi, Patch>("PATCH /lists/{key}/todos/{id}"),
@@ -218,6 +223,7 @@ void AddRoutes(quern::ClusterNodeOptions& options) {
       // clang-format off
       quern::Expose<RoomApi, Forget>(),
       quern::ExposeHistory<RoomApi, Said>(),
+      quern::ExposeHistory<RoomApi, Said>("vault"),
       quern::ExposeRoute("GET /hello/{name}", [](const quern::HttpCall& call, quern::Context&) {
         return quern::HttpReply{.body = "Hello, " + std::string(call.Parameter("name"))};
       })

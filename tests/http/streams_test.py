@@ -53,6 +53,15 @@ class StreamsTest(NodeTest):
         self.assertEqual([(event.data["number"], event.data["type"]) for event in (rest.next(), new.next())], [(3, "Said")] * 2)
         self.assertEqual(Stream(node, "/v1/room/a/history", {"Last-Event-ID": "x"}).status, 400)
 
+    def test_the_history_of_a_kind_with_filters_needs_a_hook(self):
+        plain, hooked = self.start().serving(), self.start("b", hook="proxy").serving()
+
+        refusal = Stream(plain, "/v1/vault/ann/history?after=9").next()
+        allowed = Stream(hooked, "/v1/vault/ann/history?after=9", {"X-User": "ann"}).next()
+
+        self.assertEqual((refusal.name, allowed.name), ("failed", "lost"))
+        self.assertIn("http.authenticate", str(refusal.data))
+
     def test_a_long_history_waits_for_its_client(self):
         node = self.start().serving()
         for _ in range(3):

@@ -10,10 +10,12 @@
 
 #include "base/text.h"
 #include "quern/runtime/future.h"
+#include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/erasure.h"
 #include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/internal/json_text.h"
 #include "quern/runtime/internal/json_writer.h"
+#include "quern/runtime/internal/unchecked_reads.h"
 #include "quern/runtime/system.h"
 #include "service/answers.h"
 #include "service/open_streams.h"
@@ -103,10 +105,12 @@ struct HistoryStreams::Feed {
   PendingAsk wait;
 };
 
-HistoryStreams::HistoryStreams(System& system, HttpLoop& loop, const PortBudgets& budgets)
+HistoryStreams::HistoryStreams(System& system, HttpLoop& loop, const PortBudgets& budgets,
+                               bool has_hook)
     : system_(system),
       loop_(loop),
       budgets_(budgets),
+      has_hook_(has_hook),
       inbox_(std::make_shared<ServerInbox<Step>>(loop, [](const Step& step) { step(); })) {}
 
 std::shared_ptr<void> HistoryStreams::Join(HttpStream& stream, const Route& route, uint64_t after,
@@ -158,6 +162,7 @@ void HistoryStreams::Read(const std::shared_ptr<Feed>& feed) {
   if (!budgets_.history_reads->HasRoom(holders, 1) ||
       !budgets_.buffers->HasRoom({feed->client}, internal::kFollowedPageBytes))
     return ReadLater(feed);
+  const HeaderScope unchecked({{internal::kUncheckedReadHeader, has_hook_ ? "" : "yes"}});
   AskThen(system_.Grain<internal::RecordApi>(grain.key, grain.kind),
           internal::ReadHistory{.after = after}, kHistoryReadTimeout,
           [this, inbox = inbox_, weak = std::weak_ptr(feed),

@@ -28,7 +28,7 @@ StatusOr<uint64_t> StartOfHistory(const HttpRequest& request);
 class HistoryStreams {
  public:
   // The references must outlive it.
-  HistoryStreams(System& system, HttpLoop& loop, const PortBudgets& budgets);
+  HistoryStreams(System& system, HttpLoop& loop, const PortBudgets& budgets, bool has_hook);
   ~HistoryStreams() { inbox_->Close(); }
   HistoryStreams(const HistoryStreams&) = delete;
   HistoryStreams& operator=(const HistoryStreams&) = delete;
@@ -53,6 +53,7 @@ class HistoryStreams {
   System& system_;
   HttpLoop& loop_;
   const PortBudgets& budgets_;
+  const bool has_hook_;
   const std::shared_ptr<Feeds> feeds_ =
       std::make_shared<Feeds>();                    // connections may outlive this object
   const std::shared_ptr<ServerInbox<Step>> inbox_;  // and so may asks

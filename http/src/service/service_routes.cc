@@ -43,7 +43,7 @@ ServiceRoutes::ServiceRoutes(Port port, HttpLoop& loop)
       calls_(port.system, loop, port.budgets),
       streams_(loop, port.system.clock(), port.budgets),
       topics_(loop, port.api),
-      histories_(port.system, loop, port.budgets) {}
+      histories_(port.system, loop, port.budgets, port.options.authenticate != nullptr) {}
 
 void ServiceRoutes::Handle(HttpRequest&& request, Respond respond) {
   if (auto cors = gatekeeper_.CorsHeaders(request); !cors.empty())

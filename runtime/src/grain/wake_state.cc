@@ -6,6 +6,7 @@
 #include "grain/grain_lock.h"
 #include "quern/runtime/context.h"
 #include "quern/runtime/internal/erasure.h"
+#include "quern/runtime/internal/unchecked_reads.h"
 #include "quern/runtime/internal/wake_up_users.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/system.h"
@@ -64,6 +65,12 @@ void RunReadHistory(void* erased_record, Envelope* envelope, Context& context) {
         envelope,
         StatusOr<HistoryPage>(absl::FailedPreconditionError(
             "the grain keeps no events: it needs a History or a Journal, and keep_events")));
+  }
+  if (!record->host()->options().filters.empty() && !context.Header(kUncheckedReadHeader).empty()) {
+    return AnswerWith<HistoryPage>(
+        envelope, StatusOr<HistoryPage>(absl::PermissionDeniedError(
+                      "the kind has filters, which cannot guard a stream of its history: let the "
+                      "hook http.authenticate decide who may read it")));
   }
   if (!read.waits) return AnswerWith<HistoryPage>(envelope, PageAfter(*record, read.after));
   NewEvents& events = record->parts().events();
