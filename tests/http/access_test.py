@@ -125,7 +125,7 @@ class AccessTest(NodeTest):
 
     def test_callers_without_a_name_share_no_stored_reply(self):
         def add(node, **headers):
-            return node.call("counter/a/Add", Idempotency_Key="k", **headers)
+            return node.call("counter/a/Add", Idempotency_Key="V1StGXR8_Z5jdHi6B-myT", **headers)
 
         for node in self.start("a", http_allow_anonymous="yes").serving(), self.start("b", hook="nameless").serving():
             logins = {"Authorization": "Basic a"}, {"Authorization": "Basic b"}, {}
@@ -133,6 +133,20 @@ class AccessTest(NodeTest):
         for login in {"X_Api_Key": "a"}, {"Cookie": "session=a"}:
             self.assertError(add(node, **login), 400, "return the name of the caller")
         self.assertEqual(node.call("counter/a/Add", X_Api_Key="a"), (200, 4))
+
+    def test_strangers_need_keys_that_can_be_random(self):
+        (self.folder / "tokens").write_text("a-1\n")
+        anonymous = self.start("a", http_allow_anonymous="yes").serving()
+        hooked = self.start("b", hook="nameless").serving()
+        guarded = self.start("c", http_token_file=self.folder / "tokens").serving()
+
+        self.assertError(anonymous.call("counter/a/Add", Idempotency_Key="order-17"), 400, "random key")
+        self.assertError(hooked.call("counter/a/Add", Idempotency_Key="order-17", Host="shop.example"), 400, "random key")
+        logins = [guarded.fetch("/login?user=a&password=a's", "POST", None, {"Idempotency-Key": key})[1] for key in ("k" * 19, "k" * 20)]
+
+        self.assertEqual([b"random key" in login for login in logins], [True, False])
+        self.assertEqual(anonymous.call("counter/a/Add", Idempotency_Key="order-17", Authorization="Basic a"), (200, 1))
+        self.assertEqual(hooked.call("counter/a/Add", Idempotency_Key="order-17"), (200, 1), "the user of the node is no stranger")
 
     def test_certificates_without_a_name_share_no_stored_reply(self):
         server, ann, bob = (self.certificate(name) for name in ("server", "ann", "bob"))

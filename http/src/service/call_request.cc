@@ -16,7 +16,6 @@
 #include "json/required_fields.h"
 #include "quern/admin/http_limits.h"
 #include "quern/runtime/internal/duration_text.h"
-#include "service/key_scope.h"
 
 namespace quern::admin {
 namespace {
@@ -36,12 +35,12 @@ StatusOr<std::string_view> IdempotencyKeyOf(const HttpRequest& request) {
 }
 
 StatusOr<Headers> HeadersFor(const HttpRequest& request, std::string_view caller,
-                             bool has_passed_hook) {
+                             Admittance admittance) {
   const StatusOr<std::string_view> given = IdempotencyKeyOf(request);
   if (!given.ok()) return given.status();
   const StatusOr<std::string> key = given->empty() || !caller.empty()
                                         ? std::string(*given)
-                                        : KeyOfUnnamedCaller(*given, request, has_passed_hook);
+                                        : KeyOfUnnamedCaller(*given, request, admittance);
   if (!key.ok()) return key.status();
   const std::string* const parent = request.Find("traceparent");
   if (key->empty() && caller.empty() && parent == nullptr) return Headers();
@@ -134,8 +133,8 @@ StatusOr<EncodedBody> CallRequest::ReadBody(void* value) const {
 }
 
 StatusOr<CallRequest> ReadCall(Route route, const HttpRequest& request, std::string_view caller,
-                               Duration timeout_max, bool has_passed_hook) {
-  StatusOr<Headers> headers = HeadersFor(request, caller, has_passed_hook);
+                               Duration timeout_max, Admittance admittance) {
+  StatusOr<Headers> headers = HeadersFor(request, caller, admittance);
   if (!headers.ok()) return headers.status();
   const StatusOr<Duration> timeout = TimeoutOf(request, timeout_max);
   if (!timeout.ok()) return timeout.status();

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "quern/runtime/headers.h"
+#include "service/key_scope.h"
 #include "service/route.h"
 
 namespace quern::admin {
@@ -34,7 +35,7 @@ struct CallRequest {
 //   INVALID_ARGUMENT  A header or a parameter is malformed, or as KeyOfUnnamedCaller().
 //   UNAUTHENTICATED   The route needs a caller with a name.
 StatusOr<CallRequest> ReadCall(Route route, const HttpRequest& request, std::string_view caller,
-                               Duration timeout_max, bool has_passed_hook = false);
+                               Duration timeout_max, Admittance admittance = {});
 
 // Returns the client whose share a request uses: its caller, or else its host.
 uint16_t ClientOf(const HttpRequest& request, std::string_view caller);

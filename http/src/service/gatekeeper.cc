@@ -107,6 +107,20 @@ StatusOr<std::string> Gatekeeper::Check(const HttpRequest& request, const Route*
   return "";
 }
 
+bool Gatekeeper::IsOfOwnUser(const HttpRequest& request) const {
+  return request.client.user == own_user_ || remoting::IsOwnUserOrRoot(request.client.user);
+}
+
+// A hook alone does not say that strangers call. So a request that the port would also take without the hook
+// counts as one of the node's own user.
+Admittance Gatekeeper::AdmittanceOf(const HttpRequest& request, const Route& route) const {
+  if (options_.authenticate == nullptr || route.is_public())
+    return {.admits_strangers = has_policy()};
+  const bool is_own = !options_.allow_anonymous && options_.proxies.empty() &&
+                      IsOfOwnUser(request) && NamesThisMachine(request.host);
+  return {.has_passed_hook = true, .admits_strangers = !is_own};
+}
+
 Status Gatekeeper::CheckWithoutCredentials(const HttpRequest& request) {
   if (!options_.token_file.empty()) {
     return absl::UnauthenticatedError(
@@ -120,7 +134,7 @@ Status Gatekeeper::CheckWithoutCredentials(const HttpRequest& request) {
   }
   if (has_policy() || request.client.listener == HttpClient::Listener::kSocketFile)
     return absl::OkStatus();
-  if (request.client.user != own_user_ && !remoting::IsOwnUserOrRoot(request.client.user)) {
+  if (!IsOfOwnUser(request)) {
     return absl::PermissionDeniedError(
         "without authentication, only the user of the node may call; for other users or a proxy, "
         "set http.token_file or http.allow_anonymous");

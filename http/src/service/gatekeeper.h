@@ -13,6 +13,7 @@
 #include "quern/admin/http_options.h"
 #include "quern/remoting/internal/bearer_tokens.h"
 #include "quern/remoting/internal/reloaded.h"
+#include "service/key_scope.h"
 #include "service/route.h"
 
 namespace quern::admin {
@@ -35,6 +36,8 @@ class Gatekeeper {
   //   UNAUTHENTICATED    The token or certificate is missing or wrong.
   //   PERMISSION_DENIED  No credentials would help.
   StatusOr<std::string> Check(const HttpRequest& request, const Route* route, Time now);
+  // Describes a request that has passed Check() and the hook.
+  Admittance AdmittanceOf(const HttpRequest& request, const Route& route) const;
 
   // Returns the headers that let the page of the request read the response; none if it may not.
   std::vector<std::pair<std::string, std::string>> CorsHeaders(const HttpRequest& request) const;
@@ -45,6 +48,7 @@ class Gatekeeper {
  private:
   const std::string* NameOfToken(const HttpRequest& request, const Route* route) const;
   Status CheckWithoutCredentials(const HttpRequest& request);
+  bool IsOfOwnUser(const HttpRequest& request) const;
   bool Lists(const std::string& origin) const;
 
   const HttpOptions& options_;

@@ -17,6 +17,9 @@ constexpr std::string_view kImpersonalHeaders[] = {
     "referer",         "sec-",          "traceparent", "tracestate", "transfer-encoding",
     "user-agent"};
 
+// Admits the usual random ids: a Nano ID has 21 characters, 128 bits in base64 have 22, and a UUID has 36.
+constexpr size_t kStrangersKeyBytesMin = 20;
+
 Status NeedsName(const std::string& why) {
   return absl::InvalidArgumentError(
       "the request has an Idempotency-Key, but its caller has no name, and " + why +
@@ -26,7 +29,8 @@ Status NeedsName(const std::string& why) {
 }  // namespace
 
 StatusOr<std::string> KeyOfUnnamedCaller(std::string_view key, const HttpRequest& request,
-                                         bool has_passed_hook) {
+                                         Admittance admittance) {
+  const bool has_passed_hook = admittance.has_passed_hook;
   const HttpClient& client = request.client;
   if (client.has_certificate && client.subject.empty() && request.authorization.empty())
     return NeedsName("its certificate has no subject");
@@ -36,9 +40,15 @@ StatusOr<std::string> KeyOfUnnamedCaller(std::string_view key, const HttpRequest
     if (!has_passed_hook || std::ranges::any_of(kImpersonalHeaders, begins)) continue;
     return NeedsName("the header " + CleanText(header.first, 60) + " may identify it");
   }
+  const bool has_credentials = !request.authorization.empty() || !client.subject.empty();
+  if (!has_credentials && admittance.admits_strangers && key.size() < kStrangersKeyBytesMin) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "the request has no credentials, so another caller with the same Idempotency-Key would get "
+        "its reply: send a random key of at least ",
+        kStrangersKeyBytesMin, " characters, such as a UUID"));
+  }
   const std::string query = has_passed_hook ? request.query : "";
-  if (request.authorization.empty() && client.subject.empty() && query.empty())
-    return std::string(key);
+  if (!has_credentials && query.empty()) return std::string(key);
   const GrainId credentials(request.authorization, absl::StrCat(client.subject, "\n", query));
   return absl::StrCat(std::string(key), "@",
                       absl::Hex(StableHash(credentials, 0), absl::kZeroPad16),

@@ -12,11 +12,17 @@
 
 namespace quern::admin {
 
+// How a request was let in.
+struct Admittance {
+  bool has_passed_hook = false;   // HttpOptions::authenticate has allowed it
+  bool admits_strangers = false;  // other users could have sent it without credentials
+};
+
 // Returns the key that a grain gets for a request without a name. It has a digest of the credentials, or is
-// `key` if there are none. `has_passed_hook` says that HttpOptions::authenticate has allowed the request.
-//   INVALID_ARGUMENT  The port cannot tell what identifies the caller.
+// `key` if there are none.
+//   INVALID_ARGUMENT  The port cannot tell what identifies the caller, or a stranger may choose the same key.
 StatusOr<std::string> KeyOfUnnamedCaller(std::string_view key, const HttpRequest& request,
-                                         bool has_passed_hook);
+                                         Admittance admittance);
 
 }  // namespace quern::admin
 

@@ -95,9 +95,9 @@ void ServiceRoutes::Authenticate(Visit visit, std::string caller, Respond respon
 void ServiceRoutes::Serve(Visit visit, const std::string& caller, Respond respond) {
   if (visit.route.to == Route::To::kOpenApi) return respond(Describe(visit.request));
   if (visit.route.is_stream()) return respond(OpenStream(visit, caller));
-  const bool has_passed_hook = port_.options.authenticate != nullptr && !visit.route.is_public();
-  const StatusOr<CallRequest> call = ReadCall(std::move(visit.route), visit.request, caller,
-                                              port_.options.timeout, has_passed_hook);
+  const Admittance admittance = gatekeeper_.AdmittanceOf(visit.request, visit.route);
+  const StatusOr<CallRequest> call =
+      ReadCall(std::move(visit.route), visit.request, caller, port_.options.timeout, admittance);
   if (!call.ok()) return respond(ErrorAnswer(call.status()));
   calls_.Begin(
       *call,
