@@ -224,13 +224,15 @@ TEST(TransactionRetriesTest, TheCallIsMarkedBeforeATransactionThatOnlySendsLetsI
 
 // Runs its function as the HTTP port runs that of a route, for a request with a key.
 struct Route : Actor<Protocol<int64_t(Play)>> {
-  explicit Route(std::function<StatusOr<int64_t>()> its) : function(std::move(its)) {}
+  explicit Route(std::function<StatusOr<int64_t>()> its)
+      : function([its = std::move(its)](Context&) { return its(); }) {}
+  explicit Route(std::function<StatusOr<int64_t>(Context&)> its) : function(std::move(its)) {}
   StatusOr<int64_t> On(const Play&, Context& context) const {
     StatusOr<int64_t> result;
-    quern::internal::RunWithNumberedKeys(context, "k", [&] { result = function(); });
+    quern::internal::RunWithNumberedKeys(context, "k", [&] { result = function(context); });
     return result;
   }
-  std::function<StatusOr<int64_t>()> function;
+  std::function<StatusOr<int64_t>(Context&)> function;
 };
 
 TEST_F(RetriesTest, ARouteWithAKeyMayOnlyReadAKindWithoutReplies) {
@@ -264,6 +266,38 @@ TEST_F(RetriesTest, ARouteWithAKeyMayOnlyReadAnActorAndMayNotPublish) {
   EXPECT_THAT(run(publish), is_refused);
   EXPECT_THAT(run([&] { return plain_.Ask(Play{}); }), is_refused);
   EXPECT_THAT(run([&] { return wallet_.Ask(Play{}); }), IsOk());
+
+  EXPECT_EQ(Paid(), 0);
+}
+
+TEST_F(RetriesTest, ARouteWithAKeyBeginsNoWorkWhoseCallsWouldLackKeys) {
+  struct Payer : Actor<Protocol<void(Play)>> {
+    explicit Payer(const Ref<WalletApi>& wallet) { wallet.Tell(Pay{1}); }
+    void On(const Play&) const {}
+  };
+  const auto pay = [&] { wallet_.Tell(Pay{1}); };
+  const auto publish = [&] { system_.topics().Publish("paid", 1).IgnoreError(); };
+  inner_script_ = [&](Wallet& self, Context&) { return self.PayLater(), 0; };
+  const std::function<StatusOr<int64_t>(Context&)> functions[] = {
+      [&](Context&) { return system_.SpawnUnnamed<Payer>(wallet_).IgnoreError(), 0; },
+      [&](Context&) {
+        return AskThen(wallet_, Get{}, 1s,
+                       [&](const auto& got) {
+                         if (got.ok()) pay();
+                       }),
+               0;
+      },
+      [&](Context&) { return Offload(publish).IgnoreError(), 0; },
+      [&](Context& context) {
+        context.PipeTo(till_, pay, [](const auto&) { return Look{}; }).IgnoreError();
+        return context.Sleep(1s).IgnoreError(), 0;
+      },
+      [&](Context&) { return plain_.Ask(Play{}); }};
+
+  for (const auto& function : functions) {
+    EXPECT_THAT(system_.SpawnUnnamed<Route>(function).value().Ask(Play{}),
+                StatusIs(absl::StatusCode::kInvalidArgument, HasSubstr("keep_replies")));
+  }
 
   EXPECT_EQ(Paid(), 0);
 }

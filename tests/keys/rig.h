@@ -46,6 +46,7 @@ struct Wallet : Grain<WalletApi> {
   Status On(const Nap&, Context& context) const { return context.Sleep(3s); }
   StatusOr<int64_t> On(const Play&, Context& context) { return (*script)(*this, context); }
   void On(const Later&, Deferred<int64_t> answer) { later = std::move(answer); }
+  void PayLater() { After(1s, Pay{1}); }
 
   const Script* const script;
   Deferred<int64_t> later;

@@ -14,6 +14,7 @@
 #include "quern/runtime/circuit_breaker.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/limits.h"
+#include "scheduler/call_keys.h"
 #include "scheduler/waiter.h"
 #include "scheduler/worker.h"
 
@@ -156,6 +157,9 @@ Status StartPipe(Turn& turn, CellPtr<Cell> to, std::unique_ptr<PipeWork> work,
   if (!to) return absl::NotFoundError("pipe: the Ref of the receiver is empty");
   if (actor->stopping() || actor->StopRequested()) {
     return StopError("pipe: " + actor->Path() + " is stopping");
+  }
+  if (turn.keys != nullptr) {  // the calls of the function take no key
+    if (Status noted = turn.keys->BeforeOtherWork(); !noted.ok()) return noted;
   }
   const Time now = turn.worker->ReadClock();
   const Time deadline = TimeAfter(now, options.timeout);

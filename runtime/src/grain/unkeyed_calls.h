@@ -1,6 +1,7 @@
 // UnkeyedCalls watches code that runs again for each retry of a request with an idempotency key, because it
 // has no stored reply. That code may read, and its asks of grains are marked, so that their handlers are watched
-// in the same way. Saves, tells to grains, sends to channels, and messages to actors that are no reads are refused (docs/internals/http.md). Thread-safe.
+// in the same way. Saves, tells to grains, messages to actors that are no reads, and work that it cannot watch
+// are refused (docs/internals/http.md). Thread-safe.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_UNKEYED_CALLS_H_
 #define QUERN_RUNTIME_SRC_GRAIN_UNKEYED_CALLS_H_
@@ -54,9 +55,10 @@ class UnkeyedCalls : public CallKeys {
     }
     return BeforeCall(*grain, *wire, envelope);
   }
-  Status BeforeOtherWork() final { return absl::OkStatus(); }
-  Status BeforeChannelSend() final {
-    return FailRequest("a send to a channel, a topic or a queue");
+  Status BeforeOtherWork() final {
+    return FailRequest(
+        "a spawn, a timer, a pipe, Offload(), AskThen(), or a send to a channel, a topic or a "
+        "queue");
   }
   Status BeforeSave() final { return Refusal("a save in " + CurrentTurn()->cell->Path()); }
   void OnFailedAsk(const Status& /*error*/) final {}

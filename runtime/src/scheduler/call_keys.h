@@ -18,16 +18,13 @@ class CallKeys {
   //
   // Adds a derived key to a message that has its sender and its headers.
   virtual Status BeforeSend(Cell& target, Envelope& envelope) = 0;
-  // Precedes an effect that takes no key: a spawn, a timer, an offloaded function, or a send to a channel.
+  // Precedes an effect that takes no key: a spawn, a timer, a callback, an offloaded function, or a send to a channel.
   virtual Status BeforeOtherWork() = 0;
   // Precedes a save, or the commit of a transaction. Never suspends.
   virtual Status BeforeSave() = 0;
 
   // Notes that an awaited ask has failed. Never suspends.
   virtual void OnFailedAsk(const Status& error) = 0;
-
-  // Precedes BeforeOtherWork() for a send to a channel, a topic or a queue. After an error, that must not begin.
-  virtual Status BeforeChannelSend() { return absl::OkStatus(); }
 
  protected:
   ~CallKeys() = default;

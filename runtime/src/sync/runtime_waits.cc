@@ -68,9 +68,6 @@ constexpr RuntimeWaits Table(bool on_fiber) {
           .begin_effect =
               [] {
                 const ScheduledTurn* const turn = CurrentScheduledTurn();
-                if (turn != nullptr && turn->keys != nullptr) [[unlikely]] {
-                  if (Status may = turn->keys->BeforeChannelSend(); !may.ok()) return may;
-                }
                 if (turn != nullptr) turn->effects.NoteAction();
                 return AwaitOtherWork();
               },
