@@ -7,7 +7,6 @@
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/topic_limits.h"
-#include "topic/name_check.h"
 
 namespace quern::topic {
 
@@ -86,7 +85,7 @@ void LogReader::TakeOver(uint64_t position) {
     start_time_.reset();
   }
   next_ = position_;
-  saved_ = refused_ = 0;
+  saved_ = refused_ = backlog_end_ = 0;
   last_has_failed_ = failing_ = false;
   read_.clear();
   letter_.reset();
@@ -100,6 +99,10 @@ bool LogReader::StepAsReader(bool ended) {
     if (!ended) SeekStart();
     return ended && !seeking_;
   }
+  if (unconfirmed_type_.has_value() && backlog_end_ == 0) {
+    if (!ended) SeekBacklogEnd();
+    return ended && !seeking_;
+  }
   NoteHandled();
   if (!ended) {
     Repeat();
@@ -107,11 +110,13 @@ bool LogReader::StepAsReader(bool ended) {
     Park();
     Read();
     if (!pausing_) Save();
+    if (!pausing_) ConfirmType();
     ScheduleRefresh();
     return false;
   }
   if (reading_ != 0) link().With([&](DurableStore& store) { store.Cancel(reading_); });
   if (!gave_up_) Save();
+  if (!gave_up_) ConfirmType();
   return reading_ == 0 && !saving_ && !parking_;
 }
 
@@ -171,8 +176,10 @@ void LogReader::Feed() {
     const uint64_t sequence = read_.front().sequence;
     if (type != interest.type) {
       ++subscription_->totals().other_type;
-      if (topic != interest.pattern) continue;
-      const std::string why = "a message has the type " + durable::Quote(type);
+      if (topic != interest.pattern && sequence >= backlog_end_) continue;
+      std::string why = "a message has the type " + durable::Quote(type);
+      if (topic != interest.pattern)
+        why += ", which this name may have read before its type was noted";
       SetTrouble(why);
       if (subscription_->parks()) {
         letter_ = subscription_->LetterOf(read_.front(), absl::DataLossError(why));
@@ -231,6 +238,33 @@ void LogReader::SeekStart() {
                  next_ = position_ = *from;
                  saved_ = 0;
                }));
+  });
+}
+
+void LogReader::SeekBacklogEnd() {
+  if (seeking_ || pausing_) return;
+  seeking_ = true;
+  link().With([&](DurableStore& store) {
+    store.Seek(log_, WallTime::max(), kCallTimeout, Then([this](const StatusOr<uint64_t>& end) {
+                 seeking_ = false;
+                 if (!end.ok()) return Fail(end.status());
+                 backlog_end_ = *end;
+               }));
+  });
+}
+
+// The saved position must have passed the backlog, or the next reader would skip the rest of it.
+void LogReader::ConfirmType() {
+  if (!unconfirmed_type_.has_value() || saving_ || saved_ < backlog_end_) return;
+  saving_ = true;
+  link().With([&](DurableStore& store) {
+    store.SavePosition(log_, unconfirmed_type_->name, unconfirmed_type_->value, kCallTimeout,
+                       Then([this](const Status& result) {
+                         saving_ = false;
+                         if (result.ok()) return unconfirmed_type_.reset();
+                         gave_up_ = subscription_->ended();
+                         Fail(result);
+                       }));
   });
 }
 

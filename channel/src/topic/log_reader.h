@@ -19,6 +19,7 @@
 
 #include "durable/store_task.h"
 #include "quern/channel/internal/name_claim.h"
+#include "topic/name_check.h"
 #include "topic/subscription.h"
 
 namespace quern::topic {
@@ -33,6 +34,9 @@ class LogReader final : public durable::StoreTask {
     std::optional<WallTime> time{};
     std::string widened_from{};  // as in SubscriptionOptions
     bool ends_at_gap = false;    // the store cannot keep the unread messages of the name
+    // The name may have read another type. So the reader parks the messages of other types that wait when it
+    // begins, and then saves this note.
+    std::optional<TypeNote> unconfirmed_type{};
   };
 
   LogReader(std::shared_ptr<durable::StoreLink> link, std::unique_ptr<Subscription> subscription,
@@ -46,6 +50,7 @@ class LogReader final : public durable::StoreTask {
         claim_name_(std::move(claim_name)),
         role_(claim_name_ == nullptr ? Role::kReader : Role::kStandby),
         start_time_(start.time),
+        unconfirmed_type_(std::move(start.unconfirmed_type)),
         next_(start.from),
         position_(start.from) {}
 
@@ -87,6 +92,8 @@ class LogReader final : public durable::StoreTask {
   bool Deliver(const StoredRecord& stored, uint64_t ticket);
   void Park();
   void SeekStart();
+  void SeekBacklogEnd();
+  void ConfirmType();
   void Read();
   void Took(StatusOr<LogBatch> batch);
   void Rewind(uint64_t next);
@@ -106,6 +113,8 @@ class LogReader final : public durable::StoreTask {
   Role role_;
   // Until this is cleared, the reader has no position, and neither reads nor saves.
   std::optional<WallTime> start_time_;
+  std::optional<TypeNote> unconfirmed_type_;
+  uint64_t backlog_end_ = 0;         // the end of the log when it began to read with that type
   std::deque<StoredRecord> read_;    // one batch, on its way into the buffer
   std::map<uint64_t, Fate> fates_;   // of the messages that the position has not passed
   std::map<uint64_t, Copy> copies_;  // by ticket, until they are handled

@@ -33,6 +33,9 @@ Status Overtaken(const std::string& name);
 // A pattern with wildcards passes over messages of other types, so a name with one is bound to its type. The
 // note of that is a position under a derived name, which every store keeps. It lies far beyond the end of the log.
 struct TypeNote {
+  // Returns the note of a name that had a position before it had a note, and so may have read another type.
+  uint64_t unconfirmed() const { return value ^ 1; }
+
   std::string name;
   uint64_t value = 0;
   bool is_needed = false;

@@ -58,8 +58,8 @@ Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
   if (!AwaitRelease(options.name)) return NameTaken(options.name);
   const NameUse use{options.name, subscription->interest().pattern, options.widened_from};
   const TypeNote note = TypeNoteOf(use, subscription->interest().type);
-  const StatusOr<bool> lacks_note = CheckType(use.name, subscription->interest().type, note);
-  if (!lacks_note.ok()) return lacks_note.status();
+  const StatusOr<uint64_t> to_note = CheckType(use.name, subscription->interest().type, note);
+  if (!to_note.ok()) return to_note.status();
   StatusOr<LogReader::Start> start = FindStart(options, use.pattern);
   if (!start.ok()) return start.status();
   if (!options.name.empty()) {
@@ -69,8 +69,9 @@ Status TopicLog::Subscribe(std::unique_ptr<Subscription> subscription,
       store.List(QueryOfName(log_, options.name), kCallTimeout, std::move(done));
     });
     if (Status fit = CheckContinues(use, log_, listing, now); !fit.ok()) return fit;
-    if (Status noted = *lacks_note ? Save(note.name, note.value) : Status(); !noted.ok())
+    if (Status noted = *to_note != 0 ? Save(note.name, *to_note) : Status(); !noted.ok())
       return noted;
+    if (*to_note == note.unconfirmed()) start->unconfirmed_type = note;
     start->widened_from = options.widened_from;
     start->ends_at_gap = !listing.ok() && log_.protect_names_for != Duration::zero();
   }
@@ -101,18 +102,20 @@ Status TopicLog::Save(const std::string& name, uint64_t position) {
 }
 
 // The note of a dropped name is cleared before the name gets a position again.
-StatusOr<bool> TopicLog::CheckType(const std::string& name, const std::string& type,
-                                   const TypeNote& note) {
-  if (name.empty()) return false;
+StatusOr<uint64_t> TopicLog::CheckType(const std::string& name, const std::string& type,
+                                       const TypeNote& note) {
+  if (name.empty()) return 0;
   const StatusOr<uint64_t> noted = Load(note.name);
   if (!noted.ok()) return noted.status();
-  if (*noted == note.value) return false;
-  if (*noted == 0) return note.is_needed;
+  if (*noted == note.value || (*noted == 0 && !note.is_needed)) return 0;
   const StatusOr<uint64_t> position = Load(name);
   if (!position.ok()) return position.status();
-  if (*position != 0) return OtherTypeOfName(name, type);
-  if (Status cleared = Save(note.name, 0); !cleared.ok()) return cleared;
-  return note.is_needed;
+  if (*position != 0) {
+    if (*noted == 0 || *noted == note.unconfirmed()) return note.unconfirmed();
+    return OtherTypeOfName(name, type);
+  }
+  if (Status cleared = *noted != 0 ? Save(note.name, 0) : Status(); !cleared.ok()) return cleared;
+  return note.is_needed ? note.value : 0;
 }
 
 // The subscription of an actor ends a moment after Unsubscribe(), or after the actor's stop. A reader

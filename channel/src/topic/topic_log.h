@@ -45,8 +45,9 @@ class TopicLog {
   bool AwaitRelease(const std::string& name);
   StatusOr<uint64_t> Load(const std::string& name);
   Status Save(const std::string& name, uint64_t position);
-  // Returns true if the note has yet to be saved, or the refusal of a name that has read another type.
-  StatusOr<bool> CheckType(const std::string& name, const std::string& type, const TypeNote& note);
+  // Returns the note that the name needs, or 0, or the refusal of a name that has read another type.
+  StatusOr<uint64_t> CheckType(const std::string& name, const std::string& type,
+                               const TypeNote& note);
   StatusOr<uint64_t> Resume(uint64_t saved, const SubscriptionOptions& options);
   bool IsFuture(WallTime time);
   StatusOr<LogReader::Start> FindStart(const SubscriptionOptions& options,

@@ -4,6 +4,7 @@
 #include "../../cluster/nats/limited_account.h"
 #include "../../cluster/nats/stream_operator.h"
 #include "jetstream_format.h"
+#include "quern/channel/internal/parking.h"
 #include "quern/channel/topics.h"
 #include "store_world.h"
 
@@ -151,6 +152,40 @@ TEST_F(JetStreamSettingsTest, ANameWithWildcardsIsRefusedAnotherTypeUntilItIsDro
   ASSERT_THAT(topics.DropSubscription("audit"), IsOk());
   EXPECT_THAT(topics.Subscribe<std::string>("t.*", audit).status(), IsOk());
   EXPECT_THAT(topics.Subscribe<int>("t.*", audit).status(), StatusIs(Code::kFailedPrecondition));
+}
+
+TEST_F(JetStreamSettingsTest, ANameWithoutANoteOfItsTypeParksOtherTypesUntilItHasCaughtUp) {
+  ASSERT_THAT(
+      Call<Status>(&DurableStore::SaveSubscriber, log_, LogPosition{"audit", 1, "t.*"}, kPatience),
+      IsOk());
+  Topics topics;
+  ASSERT_THAT(topics.SetDurableStore(store_, log_), IsOk());
+  const auto publish = [&](const auto& value) {
+    ASSERT_THAT(topics.Publish("t.a", value, {.timeout = kPatience, .durable = true}), IsOk());
+  };
+  const auto receive = [&] {
+    auto audit = topics.Subscribe<std::string>("t.*", {.name = "audit"}).value();
+    const std::string value = audit.Receive(kPatience).value().value;
+    audit.Close();
+    return value;
+  };
+  publish(std::string("first"));
+  publish(1);
+  publish(std::string("second"));
+
+  EXPECT_EQ(receive(), "first");
+  EXPECT_EQ(receive(), "second");
+  publish(2);
+  publish(std::string("third"));
+  EXPECT_EQ(receive(), "third");
+
+  const QueueSpec parked{std::string(kParkedQueue), std::string(kParkedType)};
+  const auto letters =
+      Call<StatusOr<std::vector<StoredRecord>>>(&DurableStore::ReadDeadLetters, parked, uint64_t{1},
+                                                size_t{9}, kPatience)
+          .value();
+  ASSERT_EQ(letters.size(), 1U);
+  EXPECT_THAT(letters[0].reason, HasSubstr("int64"));
 }
 
 TEST_F(JetStreamSettingsTest, ARefusedStreamIsLoggedAndUsedOnceItIsEdited) {
