@@ -97,6 +97,7 @@ quern_cc_library(
     src/process/start_signals.cc
     src/process/systemd_notifier.cc
     src/release/checked_store.cc
+    src/release/first_layouts.cc
     src/release/queue_check.cc
     src/release/release_report.cc
     src/state_store/added_datacenter.cc

@@ -44,6 +44,7 @@ quern_cc_library(
     include/quern/runtime/internal/json_writer.h
     include/quern/runtime/internal/layout.h
     include/quern/runtime/internal/log_health.h
+    include/quern/runtime/internal/message_type.h
     include/quern/runtime/internal/runtime_waits.h
     include/quern/runtime/internal/home_gate.h
     include/quern/runtime/internal/schedule_homes.h
@@ -104,6 +105,7 @@ quern_cc_library(
     src/codec/enum_map.cc
     src/codec/field_match.cc
     src/codec/layout.cc
+    src/codec/message_type.cc
     src/codec/own_layout.cc
     src/codec/schema_names.cc
     src/codec/translation.cc

@@ -36,6 +36,7 @@
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/log_health.h"
 #include "quern/support/cause.h"
+#include "release/first_layouts.h"
 #include "release/release_report.h"
 #include "state_store/added_datacenter.h"
 #include "state_store/reply_sweep.h"
@@ -156,6 +157,7 @@ class ClusterNode::Impl {
   std::unique_ptr<internal::AdminHost> admin_host_;
   std::unique_ptr<admin::Server> admin_;
   std::unique_ptr<HttpPort> http_;
+  internal::FirstLayouts first_layouts_;
   std::optional<internal::ReplySweep> reply_sweep_;
   std::optional<internal::LeaderKeeper> leaders_;
   std::optional<internal::OrderlyStop> stop_;  // last: its destructor stops the System
@@ -187,6 +189,7 @@ Status ClusterNode::Impl::Start() {
   if (status.ok()) status = Join();
   if (status.ok()) status = homes_.Record();
   if (status.ok()) {
+    first_layouts_.Enter(*system_, global_ != nullptr);
     stop_->Started();
     if (http_ != nullptr) http_->Open();
     reply_sweep_.emplace(*system_, *membership_, options_.node);

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "quern/channel/jetstream_store.h"
+#include "quern/channel/system_topics.h"
 #include "quern/channels.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/local_nats_server.h"
@@ -12,6 +13,8 @@
 #include "quern/outbox.h"
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/header_scope.h"
+#include "quern/runtime/internal/layout.h"
+#include "quern/runtime/internal/message_type.h"
 #include "quern/runtime/stored_map.h"
 #include "quern/workflow.h"
 #include "releases.h"
@@ -45,6 +48,33 @@ struct Item {
   std::string note = {};
 };
 }  // namespace declared
+
+// The releases of a type whose stored messages have no layout. Only the test of those uses the name.
+namespace first {
+struct Job {
+  static constexpr std::string_view kQuernName = "test.Job";
+  int64_t debt = 0;
+  int64_t cents = 0;
+};
+}  // namespace first
+namespace appended {
+struct Job {
+  int64_t debt = 0;
+  int64_t cents = 0;
+  std::string note = {};
+};
+}  // namespace appended
+namespace removed {
+struct Job {
+  static constexpr std::string_view kQuernName = "test.Job";
+  int64_t cents = 0;
+};
+}  // namespace removed
+
+template <typename T>
+internal::MessageType JobType() {
+  return {[] { return std::string("test.Job"); }, internal::LayoutSchema<T>()};
+}
 
 struct Fill {};
 template <typename T>
@@ -230,6 +260,77 @@ TEST_F(WaitingCheckTest, ItReadsWaitingJobsAndUnreadMessagesOfTopics) {
   add("", "test.Item", before::Item{1});
   EXPECT_EXIT(check(), ExitedWithCode(1),
               "1 of 2 messages: .*removed debt.*subscription audit: 1 waiting.*removed debt");
+}
+
+TEST(MessageTypeTest, AMessageWithoutALayoutIsRefusedOnlyIfItsNumbersHaveChanged) {
+  std::string bare;
+  Codec<first::Job>::Encode({5, 7}, &bare);
+  std::string named;
+  internal::EncodeBytes(first::Job{5, 7}, &named);
+  const auto same = JobType<first::Job>();
+  const auto longer = JobType<appended::Job>();
+  const auto shorter = JobType<removed::Job>();
+
+  internal::MessageType::CountAwaited(1);
+  EXPECT_TRUE(absl::IsUnavailable(same.Check(bare)));
+  internal::MessageType::CompareWith(
+      {{internal::FirstLayoutKey("test.Job"), std::string(internal::SplitLayout(named).layout)}});
+  internal::MessageType::CountAwaited(-1);
+
+  EXPECT_THAT(same.Check(bare), IsOk());
+  EXPECT_THAT(longer.Check(bare), IsOk());
+  EXPECT_THAT(shorter.Check(named), IsOk());
+  EXPECT_TRUE(absl::IsDataLoss(shorter.Check(bare)));
+}
+
+TEST_F(WaitingCheckTest, ItAndTheNodesRefuseMessagesWithoutALayoutAfterAChangeOfTheirNumbers) {
+  constexpr char kUrl[] = "WAITING_CHECK_TEST_URL";
+  std::unique_ptr<cluster::LocalNatsServer> server;
+  std::shared_ptr<DurableStore> store;
+  const auto start = [&](bool checks) {
+    ClusterNodeOptions options = OptionsWith({});
+    options.control_plane = std::getenv(kUrl);  // NOLINT(concurrency-mt-unsafe)
+    options.allow_old_nats_server = options.nats_syncs_always = true;
+    options.check_release = checks;
+    if (checks) dup2(STDERR_FILENO, STDOUT_FILENO);
+    return ClusterNode::Start(options).value();
+  };
+  if (folder_.has_value()) {
+    server = cluster::LocalNatsServer::Start({.data_folder = folder_->path() + "/nats"}).value();
+    setenv(kUrl, server->url().c_str(), 1);  // NOLINT(concurrency-mt-unsafe)
+    const auto type = JobType<first::Job>();
+    start(/*checks=*/false);
+    store = JetStreamStore({.url = server->url(), .cluster = "shop"}).value();
+    std::string bytes[2];
+    Codec<first::Job>::Encode({5, 6}, &bytes[0]);
+    internal::EncodeBytes(first::Job{5, 7}, &bytes[1]);
+    for (const std::string& one : bytes) {
+      const auto enqueue = [&](auto done) {
+        store->Enqueue({"jobs", "test.Job"}, {"test.Job", one}, kPatience, done);
+      };
+      const auto append = [&](auto done) {
+        store->Append({"topics"}, {"test.Job", one, "", "jobs"}, kPatience, done);
+      };
+      ASSERT_THAT(internal::BlockFor<DurableWrite>(kPatience, enqueue), IsOk());
+      ASSERT_THAT(internal::BlockFor<DurableWrite>(kPatience, append), IsOk());
+    }
+  }
+  const auto type = JobType<removed::Job>();
+
+  EXPECT_EXIT(start(/*checks=*/true), ExitedWithCode(1),
+              "1 of 2 messages: .*without the names of its fields");
+
+  const auto node = start(/*checks=*/false);
+  auto jobs =
+      node->system().Receive<removed::Job>("jobs", {.delivery = DeliveryMode::kDurable}).value();
+  EXPECT_EQ(jobs.Receive(kPatience).value().cents, 7);
+  auto log = node->system()
+                 .topics()
+                 .Subscribe<removed::Job>("jobs", {.replay = Replay::FromStart()})
+                 .value();
+  const auto message = log.Receive(kPatience).value();
+  EXPECT_EQ(message.value.cents, 7);
+  EXPECT_EQ(message.lost, 1U);
 }
 
 TEST_F(WaitingCheckTest, ItNamesTheWorkflowsThatWouldStall) {

@@ -5,6 +5,7 @@
 
 #include "local/passing_errors.h"
 #include "quern/channel/internal/durable_checks.h"
+#include "quern/runtime/internal/message_type.h"
 
 namespace quern::durable {
 
@@ -132,7 +133,9 @@ void JobTaker::Offer() {
         .ticket = ticket};
     channel::Inlet::Offered offered;
     if (job.record.type == queue_.type) {
-      offered = inlet_->Offer({&value, 1}, /*wake_after=*/1);
+      offered.status = internal::MessageType::Check(job.record.type, job.record.bytes);
+      if (absl::IsUnavailable(offered.status)) return Pause();
+      if (offered.status.ok()) offered = inlet_->Offer({&value, 1}, /*wake_after=*/1);
     } else {
       offered.status = absl::DataLossError("the job has the type " + Quote(job.record.type));
     }
@@ -150,6 +153,11 @@ void JobTaker::Offer() {
       return;
     }
   }
+}
+
+void JobTaker::Pause() {
+  if (std::exchange(pausing_, true)) return;
+  link().After(durable_limits::kFailurePause, Then([this] { pausing_ = false; }));
 }
 
 void JobTaker::Take() {
@@ -179,8 +187,7 @@ void JobTaker::Took(StatusOr<std::vector<StoredRecord>> jobs) {
     if (absl::IsInvalidArgument(jobs.status())) {
       inlet_->SetSenders(0, CloseReason{.cause = CloseCause::kOtherType, .status = jobs.status()});
     }
-    pausing_ = true;
-    return link().After(durable_limits::kFailurePause, Then([this] { pausing_ = false; }));
+    return Pause();
   }
   const Time now = link().Now();
   for (StoredRecord& job : *jobs) {

@@ -59,6 +59,7 @@ class JobTaker final : public StoreTask {
   // Returns false if it has settled the job, which is not for the program.
   bool Screen(const Held& held);
   void Offer();
+  void Pause();
   void Take();
   void Took(StatusOr<std::vector<StoredRecord>> jobs);
   Time NextReview() const;

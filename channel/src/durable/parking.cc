@@ -7,6 +7,7 @@
 #include "durable/parked_queues.h"
 #include "durable/store_link.h"
 #include "quern/channel/internal/durable_checks.h"
+#include "quern/channel/internal/topic_type.h"
 #include "quern/channel/limits.h"
 #include "quern/channel/metric_names.h"
 #include "quern/runtime/actor.h"
@@ -15,6 +16,7 @@
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/internal/helper_actor.h"
+#include "quern/runtime/internal/message_type.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
 
@@ -40,6 +42,19 @@ StatusOr<ParkedLetter> LetterOf(const DurableRecord& record) {
     return letter;
   }
   return absl::DataLossError("its record is malformed, so it can only be discarded");
+}
+
+// The letter of a subscription may have a header around its message.
+Status CheckNumbersOf(const ParkedLetter& letter) {
+  const std::string empty = topic::MessageNameOf("");
+  const size_t begin = empty.size() - 1;
+  topic::TravellingMessage travelling;
+  if (!letter.type.starts_with(std::string_view(empty).substr(0, begin)) ||
+      !Codec<topic::TravellingMessage>::Decode(letter.bytes, &travelling).ok()) {
+    return internal::MessageType::Check(letter.type, letter.bytes);
+  }
+  return internal::MessageType::Check(letter.type.substr(begin, letter.type.size() - empty.size()),
+                                      travelling.value);
 }
 
 // The job gets a new id, because the store may still know its first one. A replay that is repeated
@@ -236,6 +251,7 @@ Status Parking::Replay(const std::string& queue, uint64_t sequence, Duration tim
 }
 
 Status Parking::Deliver(const ParkedLetter& letter, Duration timeout) const {
+  if (Status fit = CheckNumbersOf(letter); !fit.ok()) return fit;
   const Status active = Find(letter.route) ? Status() : ActivateSource(system_, letter, timeout);
   const RoutePtr route = Find(letter.route);
   if (route == nullptr && !active.ok()) return active;

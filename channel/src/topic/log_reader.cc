@@ -7,6 +7,7 @@
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/topic_limits.h"
+#include "quern/runtime/internal/message_type.h"
 
 namespace quern::topic {
 
@@ -188,6 +189,8 @@ void LogReader::Feed() {
       subscription_->Lose(1);
       continue;
     }
+    if (absl::IsUnavailable(internal::MessageType::Check(type, bytes)))
+      return Pause(durable_limits::kFailurePause);
     if (subscription_->inlet().Room(/*wake_after=*/1) == 0) return;
     if (fates_.size() >= topic_limits::kUnhandledMax || refused_ >= topic_limits::kReadBatch)
       return;

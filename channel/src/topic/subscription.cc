@@ -11,6 +11,7 @@
 #include "local/passing_errors.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/topic_limits.h"
+#include "quern/runtime/internal/message_type.h"
 #include "quern/support/backoff.h"
 
 namespace quern::topic {
@@ -49,6 +50,11 @@ bool Subscription::Deliver(const Publication& publication, uint64_t interruption
   if (publication.lost > 0) {
     Lose(publication.lost);
     return false;
+  }
+  if (const Status fit =
+          durable_ ? internal::MessageType::Check(interest_.type, publication.value) : Status();
+      absl::IsDataLoss(fit)) {
+    return HoldOrLose(publication, ticket, fit);
   }
   void* const message = slots_.get();
   if (const Status read = end_->core->identity().Decode(publication.value, message); !read.ok()) {

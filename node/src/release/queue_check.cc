@@ -7,6 +7,7 @@
 #include "quern/channel/internal/value_type.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/runtime/internal/guarded_call.h"
+#include "quern/runtime/internal/message_type.h"
 #include "quern/runtime/internal/system_access.h"
 
 namespace quern::internal {
@@ -18,6 +19,7 @@ constexpr char kLogOfNodes[] = "topics";  // the default of Topics::SetDurableSt
 
 // Returns nothing if no type has the name. Several may share it, as all integers do.
 std::optional<Status> TryUsedTypes(const DurableRecord& record) {
+  if (Status fit = MessageType::Check(record.type, record.bytes); absl::IsDataLoss(fit)) return fit;
   std::optional<Status> read;
   for (const auto* type = channel::UsedType::first; type != nullptr; type = type->next) {
     if (type->wire_name() != record.type) continue;

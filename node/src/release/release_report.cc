@@ -12,6 +12,7 @@
 #include "homes/home_check.h"
 #include "options/environment.h"
 #include "quern/runtime/internal/description_place.h"
+#include "quern/runtime/internal/message_type.h"
 #include "quern/runtime/internal/release_check.h"
 #include "quern/runtime/internal/store_front.h"
 #include "release/queue_check.h"
@@ -102,6 +103,21 @@ void ReleaseReport::Skip(const std::string& text) {
   out_ << "not checked: " << text << "\n";
 }
 
+// The outbox of one kind has messages for others, so this precedes all kinds.
+Status ReleaseReport::CompareMessageTypes() {
+  std::vector<std::string> kinds = ReleaseCheck::KindsOf(*system_);
+  kinds.emplace_back(kMessagesKind);
+  for (const std::string& kind : kinds) {
+    const auto found = stores_of_kinds_.find(kind);
+    for (const CheckedStore& store : found == stores_of_kinds_.end() ? stores_ : found->second) {
+      const StatusOr<StoredState> description = store.find(DescriptionId(kind));
+      if (!description.ok()) return description.status();
+      MessageType::CompareWith(DecodeDescription(description->snapshot).messages);
+    }
+  }
+  return absl::OkStatus();
+}
+
 Status ReleaseReport::CheckKind(const std::string& kind, const CheckedStore& store) {
   const StatusOr<StoredState> description = store.find(DescriptionId(kind));
   if (!description.ok()) return description.status();
@@ -180,6 +196,7 @@ StatusOr<ReleaseReport::Verdict> ReleaseReport::Write(const Plane& own, const Pl
     }
   }
   if (status.ok()) status = HostKinds();
+  if (status.ok()) status = CompareMessageTypes();
   if (!status.ok()) return status;
   if (stores_.empty() && stores_of_kinds_.empty() && !verdict_.is_incomplete)
     return absl::NotFoundError(

@@ -47,6 +47,7 @@ class ReleaseReport {
   void AddProgramsStore(std::vector<CheckedStore>& stores, const std::string& name,
                         StateStore& store);
   Status HostKinds();
+  Status CompareMessageTypes();
   Status CheckKind(const std::string& kind, const CheckedStore& store);
   Status CheckWaitingMessages(const Plane& own);
   void Refuse(const std::string& text);

@@ -8,6 +8,7 @@
 
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/kind_upkeep.h"
+#include "quern/runtime/internal/message_type.h"
 #include "quern/runtime/system.h"
 #include "scheduler/callback_wait.h"
 #include "state/import_note.h"
@@ -22,6 +23,21 @@ constexpr size_t kUniqueWaitersMax = 1024;
 
 Status NotDescribedYet(std::string_view why) {
   return WithReason(absl::UnavailableError(std::string(why)), Reason::kStorageUnavailable);
+}
+
+// Returns the layouts of the messages, and the first one of each type in a Batch.
+MessageType::Layouts MessagesWithFirstLayouts(const WireTable* wire,
+                                              const MessageType::Layouts& stored) {
+  constexpr std::string_view kBatch = "the message quern.Batch.";
+  const MessageType::Layouts own = MessageLayoutsOf(wire);
+  MessageType::Layouts all = own;
+  for (const auto& [what, layout] : own) {
+    if (!what.starts_with(kBatch)) continue;
+    const std::string key = FirstLayoutKey(what.substr(kBatch.size()));
+    const auto first = stored.contains(key) ? stored.find(key) : stored.find(what);
+    all[key] = first == stored.end() ? layout : first->second;
+  }
+  return all;
 }
 
 }  // namespace
@@ -67,7 +83,7 @@ void KindRegistration::Enter(const KindRelease& release, WallTime now, Duration 
   const auto add = [self = shared_from_this(), release, now](KindDescription& description) {
     if (!description.Admits(release).ok()) return;
     description.Add(release, now);
-    description.messages = MessageLayoutsOf(self->wire_);
+    description.messages = MessagesWithFirstLayouts(self->wire_, description.messages);
   };
   place_.Change(kind_, add, timeout,
                 [self = shared_from_this(), release](const StatusOr<KindDescription>& stored) {
@@ -85,6 +101,7 @@ void KindRegistration::End(const KindRelease& release, const StatusOr<KindDescri
   } else if (absl::IsUnavailable(stored.status()) || absl::IsDeadlineExceeded(stored.status())) {
     status = NotDescribedYet(std::string(stored.status().message()));
   }
+  if (stored.ok()) MessageType::CompareWith(stored->messages);
   if (status.ok()) {
     const absl::MutexLock lock(&mutex_);
     release_ = release;

@@ -10,6 +10,7 @@
 
 #include "codec/own_layout.h"
 #include "grain/grain_kinds.h"
+#include "quern/runtime/internal/message_type.h"
 #include "record/record.h"
 #include "record/row_formats.h"
 
@@ -74,8 +75,9 @@ Status CheckWaitingLane(const WaitingLane& lane, const GrainKind& receiver) {
     return absl::NotFoundError(what + ", which has no handler for a Batch of that type");
   if (entry->message_form.read_carried == nullptr) return absl::OkStatus();
   for (const std::string& message : lane.unconfirmed.messages) {
-    if (const Status read = entry->message_form.read_carried(message); !read.ok())
-      return absl::DataLossError(absl::StrCat(what, ": ", read.message()));
+    Status read = MessageType::Check(lane.to.type, message);
+    if (!absl::IsDataLoss(read)) read = entry->message_form.read_carried(message);
+    if (!read.ok()) return absl::DataLossError(absl::StrCat(what, ": ", read.message()));
   }
   return absl::OkStatus();
 }
