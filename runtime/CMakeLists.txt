@@ -56,6 +56,7 @@ quern_cc_library(
     include/quern/runtime/internal/schema_compounds.h
     include/quern/runtime/internal/schema_of.h
     include/quern/runtime/internal/enum_names.h
+    include/quern/runtime/internal/delivery_fence.h
     include/quern/runtime/internal/sender_epochs.h
     include/quern/runtime/internal/span_attributes.h
     include/quern/runtime/internal/start_thread.h

@@ -84,7 +84,8 @@ if(TARGET quern_node_testing)
     TIMEOUT 120)
   quern_unit(quern_test_cluster_test failing testing/failing_consumer testing/parking)
   target_include_directories(quern_test_cluster_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)
-  quern_cc_test(NAME quern_moves_test SRCS testing/end_by_force_test.cc testing/handed_over_test.cc testing/moves_test.cc
+  quern_cc_test(NAME quern_moves_test SRCS testing/end_by_force_test.cc testing/handed_over_test.cc testing/late_tell_test.cc
+                testing/moves_test.cc
                 DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_fitness_test SRCS testing/fitness_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_slow_store_test SRCS testing/slow_store_test.cc DEPS quern::node_testing TIMEOUT 120)

@@ -8,8 +8,8 @@
 #include "quern/cluster/actor_address.h"
 #include "quern/remoting/internal/worker_lanes.h"
 #include "quern/runtime/call_headers.h"
+#include "quern/runtime/internal/delivery_fence.h"
 #include "quern/runtime/internal/returned_messages.h"
-#include "quern/runtime/internal/sender_epochs.h"
 #include "quern/runtime/limits.h"
 
 namespace quern::cluster {
@@ -21,19 +21,15 @@ namespace {
       " runs an older Quern, which would ignore it: finish the upgrade first"));
 }
 
-// Fences a call that has waited for a grain on this node, as another node would when it arrives. A later
-// activation of its sender on this node is no reason, because its calls wait in the same line.
-bool FailIfOvertaken(GrainCall& call, const WaitingLine& line) {
-  if (call.passed_on || !CanBeOvertaken(call.message) || line.HasEnded(call.message.sender()) ||
-      !quern::internal::HasHeardFromSuccessor(call.message)) {
-    return false;
-  }
-  std::move(call.message)
-      .Fail(
-          WithReason(absl::AbortedError("call " + call.id.ToString() +
-                                        ": a later activation of its sender may have overtaken it"),
-                     Reason::kStaleEpoch));
-  return true;
+// Returns true if a later activation of its sender may run, and yet cannot overtake the call.
+bool IsFlushed(const GrainCall& call, const WaitingLine& line) {
+  return call.flushed || line.HasEnded(call.message.sender());
+}
+
+// Fences a call that has waited for a grain on this node, as another node would when it arrives.
+void FenceHere(GrainCall& call, const WaitingLine& line) {
+  if (!call.returned && CanBeOvertaken(call.message) && !IsFlushed(call, line))
+    quern::internal::FenceAtDelivery(call.message);
 }
 
 }  // namespace
@@ -150,6 +146,7 @@ bool CallSender::TryToForward(const GrainCallPtr& call, const Location& location
   RemoteMessage& message = call->message;
   if (location.is_local) {
     if (!message.expects_reply() && IsFullHere(call->id)) return false;
+    if (call->forwarded) quern::internal::FenceAtDelivery(message);
     if (DeliverHere(call->id, location, message, DirectDelivery::kNotAllowed)) return true;
     call->stale = call->rank.addressed = location.epoch;
     return false;
@@ -158,7 +155,7 @@ bool CallSender::TryToForward(const GrainCallPtr& call, const Location& location
     AskThere(call, location);
     return true;
   }
-  return TellThere(call->id, message, location, IfFull::kKeep, /*unfenced=*/true) !=
+  return TellThere(call->id, message, location, IfFull::kKeep, /*unfenced=*/call->returned) !=
          TellResult::kFull;
 }
 
@@ -189,8 +186,8 @@ void CallSender::SendInspected(WaitingLine& line, const StatusOr<Location>& foun
     if (!found.ok()) {
       std::move(message).Fail(found.status());
     } else if (found->is_local) {
-      if (!FailIfOvertaken(*call, line))
-        DeliverIfActive(*parts_.local, call->id, std::move(message));
+      FenceHere(*call, line);
+      DeliverIfActive(*parts_.local, call->id, std::move(message));
     } else {
       if (CanBeOvertaken(message)) line.AddRoute({.peer = found->peer, .epoch = found->epoch});
       const Location whichever{.peer = found->peer, .epoch = kIfActive};
@@ -223,7 +220,7 @@ std::optional<Duration> CallSender::SendLineThere(WaitingLine& line, const Locat
     const bool counts = quern::internal::IsTellOfProgram(call->message);
     const TellResult sent =
         TellThere(call->id, call->message, there, pause ? IfFull::kKeep : IfFull::kFail,
-                  call->forwarded || line.HasEnded(call->message.sender()));
+                  IsFlushed(*call, line));
     progress = progress || sent == TellResult::kAccepted;
     const bool stays = sent == TellResult::kFull && pause;
     if (counts && !stays && sent != TellResult::kAccepted) ++dropped_tells_;
@@ -246,10 +243,7 @@ std::optional<Duration> CallSender::DeliverLineHere(WaitingLine& line, const Loc
       if (pause) return pause;
     }
     const bool counts = quern::internal::IsTellOfProgram(call->message);
-    if (FailIfOvertaken(*call, line)) {
-      if (counts) ++dropped_tells_;
-      continue;
-    }
+    FenceHere(*call, line);
     const auto told = DeliverHere(call->id, location, call->message, DirectDelivery::kNotAllowed);
     if (told == TellResult::kAccepted) continue;
     const std::optional<Duration> its_pause =

@@ -55,9 +55,10 @@ struct GrainCall {
   Rank rank;
   std::weak_ptr<void> caller;  // for the reply, whose callback has room for one pointer only
   int redirects = 0;
-  bool forwarded = false;  // it came from a peer, and has passed the check of its sender's epoch
-  bool passed_on = false;  // an activation that has ended was to get it
-  bool encoded = false;    // in advance, as far as its Codec can
+  bool forwarded = false;  // it came from a peer
+  bool returned = false;   // it has been in the mailbox of an activation that has ended
+  bool flushed = false;  // it is forwarded, and a flush has ended before it, so no epoch fences it
+  bool encoded = false;  // in advance, as far as its Codec can
   bool inspected = false;  // it was in its line when the latest inspection began
   const GrainCaller::Inspect* if_active = nullptr;  // set if it must not activate its grain
   int64_t retries = 0;

@@ -179,7 +179,7 @@ class GrainCaller::Impl {
   // applies. Forgetting older locations as well prevents two nodes from sending it back and forth.
   void PassOn(Shard& shard, GrainCallPtr call, const GrainCall::Rank& rank)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
-    call->passed_on = true;
+    call->returned = rank.returned;
     call->rank = rank;
     call->stale = rank.addressed;
     locations_.Erase(call->id, rank.addressed);

@@ -96,7 +96,7 @@ struct WayBack {
   return quern::internal::Reworded(status, node + ": " + std::string(status.message()));
 }
 
-// A forwarded tell loses its epoch, and the node that forwards it may never have heard from the sender's
+// A forwarded tell may lose its epoch, and the node that forwards it may never have heard from the sender's
 // successor. So a tell from a former holder of a home is refused by its term alone.
 bool MayBeFromFormerHolder(const NodeOptions& own, const remoting::NodeIdentity& from,
                            const remoting::UserMessage& wire, const RemoteMessage& message) {

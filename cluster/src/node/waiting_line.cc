@@ -4,6 +4,8 @@
 #include <iterator>
 #include <string>
 
+#include "quern/runtime/internal/sender_epochs.h"
+
 namespace quern::cluster {
 namespace {
 
@@ -189,9 +191,20 @@ std::vector<WaitingLine::Marker> WaitingLine::TakeMarkers(const Epoch& hosted) {
     const bool is_parked =
         !marker.passes_on && !hosted.IsZero() && std::prev(behind)->first.addressed >= hosted;
     const bool is_due = (marker.passes_on || is_parked) && NewestRoute() <= marker.addressed;
+    if (is_due && is_parked) NoteFlushed();
     (is_due ? due : markers_).push_back(std::move(marker));
   }
   return due;
+}
+
+// The sender of the flush may now begin elsewhere. Its node flushes this one before it sends more.
+void WaitingLine::NoteFlushed() {
+  for (const auto& [rank, calls] : calls_) {
+    for (const GrainCallPtr& call : calls) {
+      if (call->forwarded && !call->flushed)
+        call->flushed = !quern::internal::HasHeardFromSuccessor(call->message);
+    }
+  }
 }
 
 void FailAll(const WaitingLine::Calls& calls, const Status& status) {

@@ -128,6 +128,7 @@ class WaitingLine {
   };
 
   void RaiseRanks();
+  void NoteFlushed();
   Epoch NewestRoute() const { return routes_.empty() ? Epoch() : routes_.rbegin()->first; }
 
   std::map<GrainCall::Rank, Calls, std::greater<>> calls_;  // no list is empty

@@ -11,6 +11,7 @@
 #include "grain/services.h"
 #include "grain/store_upgrade.h"
 #include "messaging/envelope_extra.h"
+#include "network/sender_fence.h"
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/returned_messages.h"
@@ -189,6 +190,8 @@ GrainDelivery GrainHost::DeliverToGrain(const GrainId& id, const std::optional<E
   using Outcome = GrainDelivery::Outcome;
   const CellPtr<Activation> activation = Find(id);
   const Epoch here = activation ? activation->epoch() : ended_.Highest(id);
+  const SenderFence fence(services_.sender_epochs(), message);
+  if (fence.has_refused()) return {Outcome::kRefused, here, TellResult::kUnreachable};
   if (!services_.lease().valid()) {
     std::move(message).Fail(NodeLease::ExpiredError(id.ToString()));
     return {Outcome::kRefused, here, TellResult::kUnreachable};

@@ -67,6 +67,7 @@ class EnvelopeExtra : public InBlock {
   bool tick_begun = false;     // the tick's handler has begun, and has not put it aside for later
   bool own_result = false;     // the result of a pipe, sent to the actor that started the pipe
   bool through_owner = false;  // the ActorOwner of the receiver has forwarded it
+  bool is_fenced = false;      // its delivery checks the epoch of its sender (SenderFence)
   uint64_t timer = 0;          // the TimerId of a tick, else 0
   int crashes = 0;             // how often a handler failed on this message (Supervisor::SkipAfter)
   // A routee's count of messages, decremented when this one ends.

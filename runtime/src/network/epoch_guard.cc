@@ -26,9 +26,10 @@ std::string AsIssued(Epoch epoch) {
 EpochGuard::EpochGuard(size_t grains_max)
     : shard_grains_max_(std::max<size_t>(1, grains_max / kShards)) {}
 
-Epoch EpochGuard::RaiseTo(const GrainId& id, const Epoch& epoch, bool is_heard) {
+Epoch EpochGuard::RaiseTo(const GrainId& id, const Epoch& epoch, bool is_heard,
+                          Hold& hold) ABSL_NO_THREAD_SAFETY_ANALYSIS {
   Shard& shard = ShardOf(id);
-  absl::MutexLock lock(&shard.mutex);
+  hold.emplace(&shard.mutex);
   if (!shard.by_use.empty()) {
     const auto& [last, known] = shard.by_use.front();
     if (known.highest == epoch && known.heard == epoch && IsSameText(last.key, id.key) &&
@@ -57,15 +58,31 @@ Epoch EpochGuard::RaiseTo(const GrainId& id, const Epoch& epoch, bool is_heard) 
   return epoch;
 }
 
+Epoch EpochGuard::HeardAbove(const GrainId& id, const Epoch& epoch,
+                             Hold& hold) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+  Shard& shard = ShardOf(id);
+  hold.emplace(&shard.mutex);
+  const auto found = shard.by_id.find(id);
+  return found == shard.by_id.end() ? epoch : std::max(epoch, (*found)->second.heard);
+}
+
 bool EpochGuard::Raise(const GrainId& id, const Epoch& epoch) {
-  return RaiseTo(id, epoch, /*is_heard=*/false) == epoch;
+  Hold hold;
+  return RaiseTo(id, epoch, /*is_heard=*/false, hold) == epoch;
 }
 
 Status EpochGuard::Check(const SenderStamp& from) {
   if (from.grain.kind.empty() || from.epoch.IsZero()) return absl::OkStatus();
-  const Epoch highest = IsForeign(from.epoch) ? RaiseTo(WithMark(from.grain, from.epoch.home_term),
-                                                        from.epoch, /*is_heard=*/true)
-                                              : RaiseTo(from.grain, from.epoch, /*is_heard=*/true);
+  Hold hold;
+  return CheckAndHold(from, /*is_from_peer=*/true, hold);
+}
+
+Status EpochGuard::CheckAndHold(const SenderStamp& from, bool is_from_peer, Hold& hold) {
+  const Epoch highest =
+      !is_from_peer ? HeardAbove(from.grain, from.epoch, hold)
+      : IsForeign(from.epoch)
+          ? RaiseTo(WithMark(from.grain, from.epoch.home_term), from.epoch, /*is_heard=*/true, hold)
+          : RaiseTo(from.grain, from.epoch, /*is_heard=*/true, hold);
   if (highest == from.epoch) return absl::OkStatus();
   return WithReason(
       absl::AbortedError("message from " + from.grain.ToString() + " at epoch " +

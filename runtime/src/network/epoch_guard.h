@@ -15,6 +15,7 @@
 #include <array>
 #include <cstddef>
 #include <list>
+#include <optional>
 #include <utility>
 
 #include <absl/base/thread_annotations.h>
@@ -40,6 +41,11 @@ class EpochGuard {
   // senders that are not grains or have no epoch.
   //   ABORTED  (stale_epoch) a higher epoch of that grain is known
   Status Check(const SenderStamp& from);
+
+  // Acts as Check() for a grain with an epoch. Until `hold` ends, other calls for that grain wait. Unless the message
+  // `is_from_peer`, only an epoch that has passed a check supersedes it, and nothing is remembered.
+  using Hold = std::optional<absl::MutexLock>;
+  Status CheckAndHold(const SenderStamp& from, bool is_from_peer, Hold& hold);
 
   // Forgets all grains.
   void Clear();
@@ -81,8 +87,10 @@ class EpochGuard {
   // Shards use the top four bits of the hash, the sets the low ones.
   static constexpr int kShardShift = 60;
 
-  // Raises the epoch to at least `epoch`, and returns the highest one known.
-  Epoch RaiseTo(const GrainId& id, const Epoch& epoch, bool is_heard);
+  // Locks the grain's shard by `hold`, raises the epoch to at least `epoch`, and returns the highest one known.
+  Epoch RaiseTo(const GrainId& id, const Epoch& epoch, bool is_heard, Hold& hold);
+  // Likewise, but only returns HighestHeard(), or `epoch` if that is higher.
+  Epoch HeardAbove(const GrainId& id, const Epoch& epoch, Hold& hold);
   Epochs Find(const GrainId& id) const;
 
   static size_t PlaceOf(const GrainId& id) { return GrainIdHash()(id) >> kShardShift; }

@@ -15,6 +15,7 @@
 #include "network/proxy_cell.h"
 #include "network/services.h"
 #include "network/wire_layouts.h"
+#include "quern/runtime/internal/delivery_fence.h"
 #include "quern/runtime/internal/foreign_epoch.h"
 #include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/internal/sender_epochs.h"
@@ -143,6 +144,11 @@ bool internal::HasHeardFromSuccessor(const RemoteMessage& message) {
   const SenderStamp& from = message.sender();
   return !from.grain.kind.empty() && !from.epoch.IsZero() && !IsForeign(from.epoch) &&
          ServicesOf(message.get()).sender_epochs().HighestHeard(from.grain) > from.epoch;
+}
+
+void internal::FenceAtDelivery(RemoteMessage& message) {
+  EnvelopeExtra& extra = *message.get()->extra;
+  extra.is_fenced = !extra.sender.grain.kind.empty() && !extra.sender.epoch.IsZero();
 }
 
 void RemoteMessage::Fail(Status status) && {

@@ -182,7 +182,10 @@ StatusOr<RemoteMessage> MakeInbound(SystemCore& core, const InboundType& type,
   PrefetchNextBlock(envelope->size_class,
                     ask ? sizeof(Envelope) + sizeof(AskBlock) : kBlockBytes[0]);
   PrefetchNextBlock(BlockClassFor(sizeof(EnvelopeExtra)), sizeof(EnvelopeExtra));
-  if (!message.sender.grain.kind.empty()) extra.sender.grain = message.sender.grain;
+  if (!message.sender.grain.kind.empty()) {
+    extra.sender.grain = message.sender.grain;
+    extra.is_fenced = !message.sender.epoch.IsZero();
+  }
   extra.sender.epoch = message.sender.epoch;
   extra.sender.actor_id = message.sender.actor_id;
   extra.headers = message.headers;
@@ -255,9 +258,6 @@ StatusOr<InboundType> FindInboundType(SystemCore& core, std::string_view kind,
 
 [[gnu::flatten]] StatusOr<RemoteMessage> DecodeInbound(SystemCore& core, const InboundType& type,
                                                        ArrivedMessage& message) {
-  if (!message.sender.grain.kind.empty()) {
-    if (Status fresh = core.sender_epochs().Check(message.sender); !fresh.ok()) return fresh;
-  }
   const bool is_alike =
       message.layouts.empty() || IsSameText(message.layouts, LayoutsOf(*type.entry));
   if (!is_alike || message.body.starts_with(kLayoutTag)) [[unlikely]] {

@@ -27,7 +27,7 @@ struct InboundType {
 StatusOr<InboundType> FindInboundType(SystemCore& core, std::string_view kind,
                                       std::string_view type_name);
 
-// Implements NetworkInbox::Decode().
+// Implements NetworkInbox::Decode(). The epoch of the sender is checked when the message is delivered.
 StatusOr<RemoteMessage> DecodeInbound(SystemCore& core, const InboundType& type,
                                       ArrivedMessage& message);
 

@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "memory/magazine.h"
+#include "network/sender_fence.h"
 #include "quern/runtime/internal/short_text.h"
 #include "scheduler/scheduler.h"
 #include "system/actor_refs.h"
@@ -58,7 +59,7 @@ class SystemInbox final : public NetworkInbox {
   TellResult DeliverToActor(std::string_view path, RemoteMessage message) override {
     Cell* const cell = core_.stopping() ? nullptr : Find(path);
     if (cell == nullptr) return port_.DeliverToActor(path, std::move(message));
-    return cell->Post(std::move(message).release());
+    return PostFenced(core_.sender_epochs(), *cell, std::move(message));
   }
 
  private:

@@ -9,6 +9,7 @@
 #include "grain/store_upgrade.h"
 #include "network/codec_scope.h"
 #include "network/hosted_options.h"
+#include "network/sender_fence.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/system.h"
 #include "system/actor_refs.h"
@@ -38,6 +39,7 @@ bool SystemNetworkPort::Hosts(std::string_view kind) const {
 StatusOr<RemoteMessage> SystemNetworkPort::Decode(InboundMessage inbound) {
   const StatusOr<InboundType> type = FindInboundType(core_, inbound.kind, inbound.type_name);
   if (!type.ok()) return type.status();
+  if (Status fresh = core_.sender_epochs().Check(inbound.sender); !fresh.ok()) return fresh;
   ArrivedMessage arrived{inbound.kind,   inbound.type_name,  inbound.body,    inbound.deadline,
                          inbound.sender, inbound.call_chain, inbound.headers, inbound.asker};
   arrived.layouts = inbound.layouts;
@@ -80,7 +82,7 @@ TellResult SystemNetworkPort::DeliverToActor(std::string_view path, RemoteMessag
   }
   const std::optional<LocalActor> actor = LocalActor::Parse(path);
   const CellPtr<Cell> cell = !actor.has_value() ? CellPtr<Cell>() : FindLocal(core_, *actor);
-  if (cell) return cell->Post(std::move(message).release());
+  if (cell) return PostFenced(core_.sender_epochs(), *cell, std::move(message));
   const bool has_stopped = actor.has_value() && actor->id != 0;
   std::move(message).Fail(has_stopped ? StopError(actor->path + " has stopped", actor->path)
                                       : absl::NotFoundError("no actor at " + std::string(path)));

@@ -1,0 +1,66 @@
+// A SenderFence makes the check of a sender's epoch and the push of its message one step. While it lives, no later
+// activation of that sender passes its check or begins on this node.
+//
+//   SenderFence fence(epochs, message);
+//   if (fence.has_refused()) return;  // the message has failed
+//   receiver.Post(std::move(message).release());
+//
+// It has no effect on a message without EnvelopeExtra::is_fenced, and clears that mark. Its holder must not suspend,
+// route a message or use the table of activations.
+
+#ifndef QUERN_RUNTIME_SRC_NETWORK_SENDER_FENCE_H_
+#define QUERN_RUNTIME_SRC_NETWORK_SENDER_FENCE_H_
+
+#include <optional>
+#include <utility>
+
+#include "cell/message_receiver.h"
+#include "messaging/envelope_extra.h"
+#include "network/epoch_guard.h"
+#include "quern/runtime/dead_letter_hold.h"
+
+namespace quern::internal {
+
+inline bool IsFenced(const RemoteMessage& message) {
+  const EnvelopeExtra* const extra = FindExtra(*message.get());
+  return extra != nullptr && extra->is_fenced;
+}
+
+class SenderFence {
+ public:
+  SenderFence(EpochGuard& epochs, RemoteMessage& message) {
+    if (!IsFenced(message)) return;
+    EnvelopeExtra& extra = *message.get()->extra;
+    extra.is_fenced = false;
+    dead_letters_.emplace();
+    Status fresh = epochs.CheckAndHold(extra.sender, extra.receiver() != nullptr, hold_);
+    has_refused_ = !fresh.ok();
+    if (!has_refused_) return;
+    hold_.reset();
+    std::move(message).Fail(std::move(fresh));
+  }
+
+  bool has_refused() const { return has_refused_; }
+
+  // Lets successors pass before this object ends.
+  void Open() { hold_.reset(); }
+
+ private:
+  std::optional<DeadLetterHold> dead_letters_;  // their subscribers may send
+  EpochGuard::Hold hold_;
+  bool has_refused_ = false;
+};
+
+// Delivers a message to an actor. A router may activate a grain, so it gets the message after the check.
+inline TellResult PostFenced(EpochGuard& epochs, Cell& cell, RemoteMessage&& message) {
+  if (!IsFenced(message)) return cell.Post(std::move(message).release());
+  const bool has_mailbox = cell.TakesChains() || dynamic_cast<MessageReceiver*>(&cell) != nullptr;
+  SenderFence fence(epochs, message);
+  if (fence.has_refused()) return TellResult::kUnreachable;
+  if (!has_mailbox) fence.Open();
+  return cell.Post(std::move(message).release());
+}
+
+}  // namespace quern::internal
+
+#endif  // QUERN_RUNTIME_SRC_NETWORK_SENDER_FENCE_H_

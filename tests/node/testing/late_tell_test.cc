@@ -1,0 +1,157 @@
+// A tell that is delayed on its way is never handled after a later one of its sender.
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "quern/quern.h"
+#include "quern/runtime/network_inbox.h"
+#include "quern/testing/status_matchers.h"
+#include "quern/testing/step_system.h"
+#include "quern/testing/test_cluster.h"
+
+namespace quern::testing::late_tell_test {
+
+using namespace std::chrono_literals;
+
+struct Digit {
+  int32_t value = 0;
+};
+struct Visit {
+  bool ends = false;
+};
+struct TapeApi : Protocol<void(Digit), void(Visit)> {
+  static constexpr std::string_view kKind = "tape";
+};
+
+struct World {
+  std::map<std::string, std::string> tapes;  // the digits that each has got
+  bool has_store = true;
+};
+
+struct Tape : Grain<TapeApi> {
+  explicit Tape(World* its_world) : world(its_world) {}
+
+  Status OnActivate() override {
+    if (world->has_store) return absl::OkStatus();
+    return WithReason(absl::UnavailableError("no store"), Reason::kStorageUnavailable);
+  }
+  void On(const Digit& digit) { world->tapes[id().key] += std::to_string(digit.value); }
+  void On(const Visit& visit) {
+    if (visit.ends) DeactivateSoon();
+  }
+
+  World* const world;
+};
+
+struct PenApi : Protocol<void(Digit)> {
+  static constexpr std::string_view kKind = "pen";
+};
+struct Pen : Grain<PenApi> {
+  void On(const Digit& digit, Context& context) { context.Grain<TapeApi>(id().key).Tell(digit); }
+};
+
+// Each grain is placed where it is called. Node 0 of the senders hosts no tapes.
+class ForwardedTellTest : public ::testing::Test {
+ protected:
+  static constexpr int kTapes = 12;
+
+  void Start(uint64_t seed, const std::vector<std::string>& datacenters = {}) {
+    cluster_.reset();
+    world_ = {};
+    const auto configure = [this](int node, ClusterNodeOptions& options) {
+      const GrainOptions local{.placement = {.strategy = PlacementStrategy::kLocal}};
+      options.kinds = {KindOf<Pen>(local)};
+      if (node != 0 && options.datacenter != "callers")
+        options.kinds.push_back(KindOf<Tape>(local, &world_));
+    };
+    cluster_.emplace(TestClusterOptions{
+        .seed = seed, .nodes = 4, .configure = configure, .datacenters = datacenters});
+  }
+
+  template <typename Api, typename Message>
+  void TellAll(int node, const Message& message) {
+    for (int key = 0; key < kTapes; ++key)
+      cluster_->system(node).Grain<Api>(std::to_string(key)).Tell(message);
+    cluster_->RunFor(500ms);
+  }
+
+  // Leaves node 0 with routes to `first`, and that with routes to `second`, where the tapes are now.
+  void MoveTapes(int first, int second) {
+    TellAll<TapeApi>(first, Visit{});
+    TellAll<TapeApi>(0, Digit{0});
+    TellAll<TapeApi>(first, Visit{.ends = true});
+    TellAll<TapeApi>(second, Visit{});
+    TellAll<TapeApi>(first, Visit{});
+  }
+
+  void ExpectTapes(const ::testing::Matcher<const std::string&>& digits) {
+    cluster_->RunFor(15s);
+    EXPECT_EQ(world_.tapes.size(), size_t{kTapes});
+    EXPECT_THAT(world_.tapes, ::testing::Each(::testing::Pair(::testing::_, digits)));
+  }
+
+  World world_;
+  std::optional<TestCluster> cluster_;
+};
+
+TEST_F(ForwardedTellTest, TheTellsOfACrashedGrainNeverFollowThoseOfItsSuccessor) {
+  Start(1);
+  TellAll<TapeApi>(1, Visit{});
+  TellAll<PenApi>(0, Digit{0});
+  TellAll<TapeApi>(1, Visit{.ends = true});
+  world_.has_store = false;
+  TellAll<PenApi>(0, Digit{1});
+  cluster_->Crash(0);
+  cluster_->RunFor(3s);
+
+  world_.has_store = true;
+  TellAll<PenApi>(3, Digit{2});
+
+  ExpectTapes(::testing::AnyOf("012", "02"));
+}
+
+struct TapeActor : Actor<TapeApi> {
+  explicit TapeActor(World* its_world) : world(its_world) {}
+  void On(const Digit& digit) const { world->tapes["actor"] += std::to_string(digit.value); }
+  void On(const Visit&) {}
+
+  World* const world;
+};
+
+// Two readers decode the tells of two activations, and the later one delivers first.
+TEST(SenderFenceTest, ATellIsRefusedIfItsSenderIsSupersededBeforeItsDelivery) {
+  World world;
+  StepSystem system;
+  ASSERT_THAT(system.Host<Tape>({}, &world), IsOk());
+  ASSERT_THAT(system.Grain<TapeApi>("grain").Ask(Visit{}), IsOk());
+  const std::string actor(system.Spawn<TapeActor>("actor", &world).value().path());
+  NetworkPort& port = system.network_port();
+  const auto inbox = NetworkInbox::For(port);
+  const auto decode = [&](int32_t digit) {
+    std::string body;
+    Codec<Digit>::Encode({digit}, &body);
+    const SenderStamp sender{{"pen", "a"}, {.counter = static_cast<uint64_t>(digit)}};
+    const Headers headers;
+    ArrivedMessage arrived{"tape", Codec<Digit>::kName, body, kNever, sender, {}, headers, nullptr};
+    return inbox->Decode(arrived).value();
+  };
+  RemoteMessage late_for_grain = decode(1);
+  RemoteMessage late_for_actor = decode(1);
+  RemoteMessage next = decode(2);
+
+  port.DeliverToGrain({"tape", "grain"}, std::nullopt, next);
+  port.DeliverToGrain({"tape", "grain"}, std::nullopt, late_for_grain);
+  inbox->DeliverToActor(actor, decode(2));
+  inbox->DeliverToActor(actor, std::move(late_for_actor));
+  system.RunFor(1s);
+
+  EXPECT_EQ(world.tapes["grain"], "2");
+  EXPECT_EQ(world.tapes["actor"], "2");
+}
+
+}  // namespace quern::testing::late_tell_test
