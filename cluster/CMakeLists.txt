@@ -205,6 +205,7 @@ quern_cc_library(
     src/node/network_host.cc
     src/node/outgoing_message.cc
     src/node/outsider_requests.cc
+    src/node/lost_routes.cc
     src/node/route_flush.cc
     src/node/waiting_line.cc
     src/node/node.cc

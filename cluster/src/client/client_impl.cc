@@ -219,7 +219,7 @@ void ClientImpl::OnMembers(const ViewPtr& view) {
 }
 
 void ClientImpl::Remove(const Member& member) {
-  caller_->OnGrainsGone(member.process_id);
+  caller_->OnRemoved(member.process_id);
   actors_->ForgetProcess(member.process_id);
   context_.io->PostAfter(kGoodbye, [this, process = member.process_id] {
     if (context_.network != nullptr) {

@@ -52,6 +52,10 @@ class ClientImpl : public Client,
                        : level;  // an older node lists the members without their levels
   }
   bool MayFindHostsBelow(uint32_t /*level*/) override { return true; }
+  void FlushLost(const GrainId& id, const Location& route,
+                 std::function<void(bool)>&& done) override {
+    receiver_->lost_routes().Flush(id, route, std::move(done));
+  }
   bool IsMemberSince(const remoting::ProcessId& process, uint64_t view_version) override {
     return context_.IsMemberSince(process, view_version);
   }

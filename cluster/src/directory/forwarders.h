@@ -20,7 +20,8 @@ class Forwarders {
 
   // Announces that this member forwards the messages of that activation.
   void Announce(const GrainId& id, const Epoch& epoch) {
-    Remember(id, core_.self, epoch);
+    const Member* const self = core_.self_member();
+    Remember(id, self != nullptr ? self->peer() : remoting::PeerAddress{"", core_.self}, epoch);
     SendToOwner(id, epoch);
   }
 
@@ -29,7 +30,7 @@ class Forwarders {
   void OnView(const PartitionMap* before) {
     for (const Hosts* hosts : {&older_, &newer_}) {
       for (const auto& [id, host] : *hosts) {
-        if (host.process != core_.self) continue;
+        if (host.peer.process_id != core_.self) continue;
         const uint32_t partition = PartitionOf(id, *core_.view);
         const Member* const owner = core_.map.Owner(partition);
         const Member* const former = before == nullptr ? nullptr : before->Owner(partition);
@@ -41,15 +42,15 @@ class Forwarders {
 
   void OnForwarding(const remoting::NodeIdentity& from, const v1::ForwardingAnnounced& announced) {
     const StatusOr<GrainId> id = FromProto(announced.grain());
-    if (id.ok()) Remember(*id, from.process_id, FromProto(announced.epoch()));
+    if (id.ok())
+      Remember(*id, {from.advertised_address, from.process_id}, FromProto(announced.epoch()));
   }
 
-  // Sets LocateReply::previous, if there is such a host.
+  // Sets LocateReply::previous, if there is such a host. The messages of one that has crashed may be under way.
   void AddTo(const GrainId& id, v1::LocateReply* reply) const {
     const Host* const host = Find(id);
-    const Member* const member = host == nullptr ? nullptr : core_.view->Find(host->process);
-    if (member == nullptr) return;
-    SetLocation({.peer = member->peer(), .epoch = host->epoch}, reply->mutable_previous());
+    if (host == nullptr || host->peer.address.empty()) return;
+    SetLocation({.peer = host->peer, .epoch = host->epoch}, reply->mutable_previous());
   }
 
   void Reset() {
@@ -59,7 +60,7 @@ class Forwarders {
 
  private:
   struct Host {
-    remoting::ProcessId process;
+    remoting::PeerAddress peer;
     Epoch epoch;
     LocalActivations::Claim claim;  // only the owner's answer names this host
   };
@@ -71,11 +72,11 @@ class Forwarders {
     return found == hosts.end() ? nullptr : &found->second;
   }
 
-  void Remember(const GrainId& id, const remoting::ProcessId& process, const Epoch& epoch) {
+  void Remember(const GrainId& id, const remoting::PeerAddress& peer, const Epoch& epoch) {
     const Host* const known = Find(id);
     if ((known != nullptr && known->epoch >= epoch) || newer_.size() >= kAnnouncedMovesMax) return;
     if (newer_.empty() && older_.empty()) AgeLater();
-    newer_[id] = {process, epoch, core_.local->Take(id)};
+    newer_[id] = {peer, epoch, core_.local->Take(id)};
   }
 
   void SendToOwner(const GrainId& id, const Epoch& epoch) {

@@ -47,7 +47,7 @@ Status ClientRules::CheckUser(const remoting::NodeIdentity& from,
   if (!enforced_ || from.client_role.empty()) return absl::OkStatus();
   const std::string_view kind =
       message.grain.kind.empty() ? SplitActorPath(message.actor_path).kind : message.grain.kind;
-  if (message.type_name == kFlushType && Check(from, "tell", ActorKindOf(kind)).ok()) return {};
+  if (IsFlush(message) && Check(from, "tell", ActorKindOf(kind)).ok()) return {};
   return Check(from, OperationOf(message.type_name, is_ask), ActorKindOf(kind));
 }
 

@@ -238,6 +238,9 @@ void GrainCaller::Forget(const GrainId& id, const Epoch& epoch) {
 void GrainCaller::ForgetProcess(const remoting::ProcessId& process) {
   impl_->locations().EraseProcess(process);
 }
+void GrainCaller::OnRemoved(const remoting::ProcessId& process) {
+  impl_->locations().RetireProcess(process);
+}
 void GrainCaller::OnGrainsGone(const remoting::ProcessId& process) {
   impl_->lines().OnGrainsGone(process);
 }

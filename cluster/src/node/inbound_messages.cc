@@ -153,7 +153,7 @@ void InboundMessages::SetDrained() ABSL_NO_THREAD_SAFETY_ANALYSIS {
 
 void InboundMessages::Receive(const remoting::NodeIdentity& from, remoting::UserMessage& wire,
                               Credit credit, remoting::Replier replier) {
-  if (replier && wire.type_name == kFlushType) return OnFlush(wire, std::move(replier));
+  if (replier && IsFlush(wire)) return OnFlush(wire, std::move(replier));
   if (wire.type_name == kAskBatchType) {
     ReadCallChain(wire, context_.process_id);
     return batches_->Receive(
@@ -173,8 +173,8 @@ void InboundMessages::ReceiveOnLane(size_t reader, const remoting::NodeIdentity&
                                     remoting::UserMessage& wire, Credit&& credit,
                                     remoting::Replier&& replier) {
   Reader& own = readers_[reader];
-  if (replier && wire.type_name == kFlushType) {
-    return PostInOrder(own, [this, to = AddressOf(wire), replier = std::move(replier)]() mutable {
+  if (replier && IsFlush(wire)) {
+    return PostInOrder(own, [this, to = wire, replier = std::move(replier)]() mutable {
       OnFlush(to, std::move(replier));
     });
   }
@@ -302,6 +302,7 @@ void InboundMessages::Deliver(const remoting::NodeIdentity& from, const remoting
 // Actors do not move, so the earlier messages to one have arrived.
 void InboundMessages::OnFlush(const remoting::UserMessage& wire, remoting::Replier replier) {
   if (wire.grain.kind.empty()) return AnswerFlush(std::move(replier), {});
+  if (wire.type_name != kFlushType) return lost_routes_.OnRequest(wire, std::move(replier));
   const auto held = std::make_shared<remoting::Replier>(std::move(replier));
   caller_.Flush(wire.grain, wire.target_epoch,
                 [held](const Location& reached) { AnswerFlush(std::move(*held), reached); });
@@ -319,6 +320,7 @@ void InboundMessages::Notify(const remoting::NodeIdentity& sender,
 
 void InboundMessages::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   batches_->OnDeactivated(id, epoch);
+  if (caller_.HasWaiting(id)) lost_routes_.NoteForwarded(id);
 }
 
 std::optional<RemoteMessage> InboundMessages::DecodeFromBatch(
@@ -371,6 +373,7 @@ bool InboundMessages::PassOn(const remoting::UserMessage& wire, RemoteMessage me
     return false;
   }
   last_forwarded_ = context_.options.clock->Now();
+  lost_routes_.NoteForwarded(wire.grain);
   caller_.Forward(wire.grain, wire.target_epoch, std::move(message));
   return true;
 }

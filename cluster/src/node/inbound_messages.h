@@ -22,6 +22,7 @@
 #include <absl/functional/any_invocable.h>
 #include <absl/synchronization/mutex.h>
 
+#include "node/lost_routes.h"
 #include "node/node_context.h"
 #include "quern/cluster/grain_caller.h"
 #include "quern/remoting/internal/worker_lanes.h"
@@ -65,6 +66,8 @@ class InboundMessages {
   // Forwards no more asks, because this node may be gone before their replies come.
   void StopForwardingAsks() { forwards_asks_ = false; }
 
+  LostRoutes& lost_routes() { return lost_routes_; }
+
   // Returns when a message was last forwarded.
   Time last_forwarded() const { return last_forwarded_; }
 
@@ -98,6 +101,7 @@ class InboundMessages {
   Locator& locator_;
   const std::unique_ptr<NetworkInbox> inbox_ = NetworkInbox::For(context_.port);
   const std::unique_ptr<BatchReceiver> batches_;
+  LostRoutes lost_routes_{context_, caller_, locator_};
   std::vector<Reader> readers_;
   bool drained_ = false;  // written under the locks of all readers
   bool forwards_asks_ = true;

@@ -36,7 +36,7 @@ LineDriver::LineDriver(const GrainCaller::Options& options, Locator& locator,
       sender_(std::make_shared<CallSender>(
           options, CallSender::Parts{locator, network, local, executor, clock,
                                      [this](const GrainCallPtr& call) { GetInLine(call); }})),
-      flusher_(std::make_shared<RouteFlusher>(network, executor, clock)) {}
+      flusher_(std::make_shared<RouteFlusher>(locator, network, executor, clock)) {}
 
 void LineDriver::Flush(const GrainId& id, const Epoch& addressed, Flushed done) {
   QUERN_DCHECK(executor_.IsCallerSerialized());
@@ -79,6 +79,7 @@ void LineDriver::OnGrainsGone(const remoting::ProcessId& process) {
 
 void LineDriver::Stop() {
   encoder_.Stop();
+  flusher_->Stop();
   shards_.Stop();
 }
 
@@ -207,7 +208,7 @@ void LineDriver::Resolve(const GrainId& id) {
 void LineDriver::OnInspected(const GrainId& id, const StatusOr<Location>& found) {
   WithLine(id, [&](WaitingLine& line) {
     if (line.IsConfirmedBy(found)) return line.SetLocation(*found);
-    flushes_.Begin(id, line.BeginFlushesBefore(found));
+    flushes_.Begin(id, line.BeginFlushesBefore(found), found.ok() ? &*found : nullptr);
     sender_->SendInspected(line, found);
     if (line.size() != 0 && !line.is_paused()) LocateAfter(Duration::zero(), id, line);
   });
@@ -226,7 +227,7 @@ void LineDriver::WithLine(const GrainId& id, absl::FunctionRef<void(WaitingLine&
   change(line);
   if (!on_executor && (line.has_markers() || line.OldestRoute() != nullptr)) return SendLater(id);
   if (line.location() != nullptr) {
-    flushes_.Begin(id, line.BeginFlushes());
+    flushes_.Begin(id, line.BeginFlushes(), line.location());
     SendLine(id, line);
   } else if (flushes_.CloseIfEmpty(id, line)) {
     return (void)shard.waiting.erase(waiting);

@@ -27,9 +27,11 @@ class LineFlushes {
 
   explicit LineFlushes(Parts parts) : parts_(std::move(parts)) {}
 
-  void Begin(const GrainId& id, const std::vector<Location>& routes) const {
+  // `next` is where the grain is now, or null.
+  void Begin(const GrainId& id, const std::vector<Location>& routes, const Location* next) const {
     for (const Location& route : routes) {
-      parts_.flusher.FlushGrain(id, route, std::bind_front(parts_.on_flushed, id, route.epoch));
+      parts_.flusher.FlushGrain(id, route, std::bind_front(parts_.on_flushed, id, route.epoch),
+                                next);
     }
   }
 

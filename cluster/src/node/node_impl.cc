@@ -340,16 +340,16 @@ void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
 void NodeImpl::Remove(const Member& member) {
   options_.logger->Log(LogLevel::kInfo, "member removed from the view",
                        {{"member", member.node_id}, {"incarnation", member.incarnation}});
-  member.departs() ? caller_->OnGrainsGone(member.process_id)
-                   : caller_->ForgetProcess(member.process_id);
+  caller_->OnRemoved(member.process_id);
   actors_->ForgetProcess(member.process_id);
+  receiver_->lost_routes().SetLingering(member.process_id, true);
   const auto close = [this, member] {
     if (context_.network == nullptr) return;
     gossip_.OnRemoved(member);
     context_.network->ClosePeer(member.process_id, remoting::CloseReason::kRemoved);
+    receiver_->lost_routes().SetLingering(member.process_id, false);
   };
-  if (!member.departs()) return close();
-  executor().PostAfter(kGoodbye, close);
+  member.departs() ? (void)executor().PostAfter(kGoodbye, close) : close();
 }
 
 void NodeImpl::OnServingUntil(Time until) {

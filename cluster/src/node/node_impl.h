@@ -79,6 +79,10 @@ class NodeImpl : public Node,
   // Locator
   void Locate(const GrainId& id, const Epoch& stale, Time deadline,
               std::function<void(StatusOr<Location>)> done) override;
+  void FlushLost(const GrainId& id, const Location& route,
+                 std::function<void(bool)>&& done) override {
+    receiver_->lost_routes().Flush(id, route, std::move(done));
+  }
   bool IsMemberSince(const remoting::ProcessId& process, uint64_t view_version) override {
     return context_.IsMemberSince(process, view_version);
   }

@@ -9,6 +9,7 @@
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/cluster/wire_convert.h"
+#include "quern/support/backoff.h"
 
 namespace quern::cluster {
 namespace {
@@ -16,6 +17,7 @@ namespace {
 // A flush may wait behind a long backlog. The loss of its connection ends it earlier.
 constexpr Duration kFlushTimeout = std::chrono::minutes(10);
 constexpr Duration kFlushCreditPause = std::chrono::milliseconds(20);
+constexpr support::Backoff kLostFlushBackoff(kFlushCreditPause, std::chrono::milliseconds(250));
 
 Location ReachedBy(const remoting::UserReply& reply, const Location& route,
                    const remoting::ProcessId& self) {
@@ -27,34 +29,92 @@ Location ReachedBy(const remoting::UserReply& reply, const Location& route,
 
 }  // namespace
 
-void RouteFlusher::FlushGrain(const GrainId& id, const Location& route, GrainCaller::Flushed done) {
-  Send({.grain = id, .target_epoch = route.epoch}, route, std::move(done));
+remoting::UserMessage AboutLostRoute(std::string_view type, const GrainId& id,
+                                     const Location& route) {
+  remoting::UserMessage ask{.grain = id, .target_epoch = route.epoch};
+  ask.type_name = type;
+  ask.body.assign(route.peer.process_id.begin(), route.peer.process_id.end());
+  return ask;
+}
+
+bool NeedsAnotherFlush(const remoting::UserReply& reply) {
+  const Status& status = reply.status;
+  if (status.ok()) return false;
+  return !reply.from_peer || absl::IsAborted(status) || absl::IsUnavailable(status) ||
+         absl::IsDeadlineExceeded(status) || absl::IsCancelled(status);
+}
+
+void RouteFlusher::FlushGrain(const GrainId& id, const Location& route, GrainCaller::Flushed done,
+                              const Location* next) {
+  Flush flush{.ask = {.grain = id, .target_epoch = route.epoch},
+              .route = route,
+              .next = {},
+              .done = std::move(done)};
+  if (next != nullptr && !next->is_local) flush.next = next->peer;
+  Send(std::make_shared<Flush>(std::move(flush)));
 }
 
 void RouteFlusher::FlushActor(const GrainId& target, GrainCaller::Flushed done) {
   const ActorAddress address = ActorAddress::Parse(target.key).value_or(ActorAddress());
   const bool has_kind = !SplitActorPath(address.path).kind.empty();
-  Send({.actor_path = has_kind ? address.path : target.kind.substr(1) + "@" + address.path},
-       {.peer = address.peer, .epoch = {}}, std::move(done));
+  Send(std::make_shared<Flush>(Flush{
+      .ask = {.actor_path = has_kind ? address.path : target.kind.substr(1) + "@" + address.path},
+      .route = {.peer = address.peer, .epoch = {}},
+      .next = {},
+      .done = std::move(done)}));
 }
 
-void RouteFlusher::Send(remoting::UserMessage flush, const Location& route,
-                        GrainCaller::Flushed done) {
-  flush.type_name = kFlushType;
-  flush.deadline = TimeAfter(clock_.Now(), kFlushTimeout);
-  auto on_reply = [weak = weak_from_this(), flush, route,
-                   done = std::move(done)](const remoting::UserReply& reply) {
+void RouteFlusher::Ask(const remoting::PeerAddress& peer, remoting::UserMessage ask,
+                       const FlushPtr& flush, OnReply on_reply) {
+  ask.deadline = TimeAfter(clock_.Now(), kFlushTimeout);
+  network_.Ask(peer, std::move(ask),
+               [weak = weak_from_this(), flush, on_reply](const remoting::UserReply& reply) {
+                 const auto self = weak.lock();
+                 if (self == nullptr) return;
+                 // The earlier messages have used up the credit of the grain.
+                 if (!reply.from_peer && absl::IsResourceExhausted(reply.status))
+                   return self->SendAgain(flush, kFlushCreditPause);
+                 (self.get()->*on_reply)(flush, reply);
+               });
+}
+
+void RouteFlusher::Send(const FlushPtr& flush) {
+  flush->ask.type_name = kFlushType;
+  Ask(flush->route.peer, flush->ask, flush, &RouteFlusher::OnFlushReply);
+}
+
+void RouteFlusher::SendAgain(const FlushPtr& flush, Duration pause) {
+  executor_.PostAfter(pause, [weak = weak_from_this(), flush] {
     const auto self = weak.lock();
-    if (self == nullptr) return;
-    if (reply.from_peer || !absl::IsResourceExhausted(reply.status)) {
-      return done(ReachedBy(reply, route, self->network_.identity().process_id));
-    }
-    // The earlier messages have used up the credit of the grain.
-    self->executor_.PostAfter(kFlushCreditPause, [weak, flush, route, done] {
-      if (const auto still = weak.lock()) still->Send(flush, route, done);
-    });
-  };
-  network_.Ask(route.peer, std::move(flush), std::move(on_reply));
+    if (self != nullptr) self->stopped_ ? flush->done({}) : self->Send(flush);
+  });
+}
+
+// The node of an actor forwards nothing.
+void RouteFlusher::OnFlushReply(const FlushPtr& flush, const remoting::UserReply& reply) {
+  const GrainId& id = flush->ask.grain;
+  if (stopped_ || id.kind.empty() || !NeedsAnotherFlush(reply)) {
+    return flush->done(ReachedBy(reply, flush->route, network_.identity().process_id));
+  }
+  if (!flush->next || locator_.LevelOf(flush->next->process_id).has_value())
+    return FlushLost(flush);
+  Ask(*flush->next, AboutLostRoute(kFlushForType, id, flush->route), flush,
+      &RouteFlusher::OnReplyOfNext);
+}
+
+void RouteFlusher::OnReplyOfNext(const FlushPtr& flush, const remoting::UserReply& reply) {
+  reply.from_peer ? OnLostFlushed(flush, !NeedsAnotherFlush(reply)) : FlushLost(flush);
+}
+
+void RouteFlusher::FlushLost(const FlushPtr& flush) {
+  locator_.FlushLost(flush->ask.grain, flush->route,
+                     [weak = weak_from_this(), flush](bool is_flushed) {
+                       if (const auto self = weak.lock()) self->OnLostFlushed(flush, is_flushed);
+                     });
+}
+
+void RouteFlusher::OnLostFlushed(const FlushPtr& flush, bool is_flushed) {
+  is_flushed ? flush->done({}) : SendAgain(flush, kLostFlushBackoff.At(flush->retries++));
 }
 
 void AnswerFlush(remoting::Replier replier, const Location& reached) {

@@ -5,7 +5,10 @@
 #ifndef QUERN_CLUSTER_SRC_NODE_ROUTE_FLUSH_H_
 #define QUERN_CLUSTER_SRC_NODE_ROUTE_FLUSH_H_
 
+#include <atomic>
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string_view>
 
 #include "quern/cluster/grain_caller.h"
@@ -15,6 +18,22 @@
 namespace quern::cluster {
 
 inline constexpr std::string_view kFlushType = "quern.cluster.Flush";
+// These two are about a route whose host does not answer (lost_routes.h). The first has a member of its cluster
+// flush it, and the second asks whether a member has closed it. ABORTED means: not yet.
+inline constexpr std::string_view kFlushForType = "quern.cluster.Flush.For";
+inline constexpr std::string_view kFlushRollCallType = "quern.cluster.Flush.RollCall";
+
+inline bool IsFlush(const remoting::UserMessage& ask) {
+  const std::string_view type = ask.type_name;
+  return type == kFlushType || type == kFlushForType || type == kFlushRollCallType;
+}
+
+// Returns a message of one of those two types. Its body is the id of the process.
+remoting::UserMessage AboutLostRoute(std::string_view type, const GrainId& id,
+                                     const Location& route);
+
+// Returns false for a success, and for the refusal of a node that does not know or permit the message.
+bool NeedsAnotherFlush(const remoting::UserReply& reply);
 
 // The last entry in the call chain of an ask whose asker does not wait, and may send more meanwhile.
 // Such an ask is forwarded like a tell. Older versions take the entry for an asker, which is harmless.
@@ -25,20 +44,44 @@ inline constexpr char kActorTargetMark = '@';
 
 class RouteFlusher : public std::enable_shared_from_this<RouteFlusher> {
  public:
-  RouteFlusher(remoting::Network& network, Executor& executor, Clock& clock)
-      : network_(network), executor_(executor), clock_(clock) {}
+  RouteFlusher(Locator& locator, remoting::Network& network, Executor& executor, Clock& clock)
+      : locator_(locator), network_(network), executor_(executor), clock_(clock) {}
 
-  // Call `done` on the executor, unless this object is gone. It gets an empty Location if the node
-  // cannot be reached or runs an older version; the order is then no longer in this node's hands.
-  void FlushGrain(const GrainId& id, const Location& route, GrainCaller::Flushed done);
+  // Call `done` on the executor, unless this object is gone. It gets an empty Location unless the node has answered.
+  // The flush of a grain is repeated until it does, or until Locator::FlushLost() succeeds. If `next`, a later
+  // location of the grain, is in another cluster, that is asked instead of the Locator.
+  void FlushGrain(const GrainId& id, const Location& route, GrainCaller::Flushed done,
+                  const Location* next = nullptr);
   void FlushActor(const GrainId& target, GrainCaller::Flushed done);
 
- private:
-  void Send(remoting::UserMessage flush, const Location& route, GrainCaller::Flushed done);
+  // Gives up each flush that fails from now on.
+  void Stop() { stopped_ = true; }
 
+ private:
+  struct Flush {
+    remoting::UserMessage ask;
+    Location route;
+    std::optional<remoting::PeerAddress> next;
+    GrainCaller::Flushed done;
+    int64_t retries = 0;
+  };
+  using FlushPtr = std::shared_ptr<Flush>;  // its callbacks must be copyable
+  using OnReply = void (RouteFlusher::*)(const FlushPtr&, const remoting::UserReply&);
+
+  void Ask(const remoting::PeerAddress& peer, remoting::UserMessage ask, const FlushPtr& flush,
+           OnReply on_reply);
+  void Send(const FlushPtr& flush);
+  void SendAgain(const FlushPtr& flush, Duration pause);
+  void OnFlushReply(const FlushPtr& flush, const remoting::UserReply& reply);
+  void OnReplyOfNext(const FlushPtr& flush, const remoting::UserReply& reply);
+  void FlushLost(const FlushPtr& flush);
+  void OnLostFlushed(const FlushPtr& flush, bool is_flushed);
+
+  Locator& locator_;
   remoting::Network& network_;
   Executor& executor_;
   Clock& clock_;
+  std::atomic<bool> stopped_ = false;
 };
 
 // Answers a flush. An empty `reached` stands for the activation that the flush was addressed to.

@@ -99,6 +99,23 @@ class ForwardedTellTest : public ::testing::Test {
   std::optional<TestCluster> cluster_;
 };
 
+TEST_F(ForwardedTellTest, TellsThatACrashedNodeHasPassedToAnotherForwarderComeFirst) {
+  for (const int host : {1, 5}) {
+    host == 1 ? Start(1) : Start(1, {"callers", "hosts"});
+    MoveTapes(host, host + 1);
+    TellAll<TapeApi>(host + 1, Visit{.ends = true});
+    world_.has_store = false;
+    TellAll<TapeApi>(0, Digit{1});
+    cluster_->Crash(host);
+    cluster_->RunFor(3s);
+
+    world_.has_store = true;
+    TellAll<TapeApi>(0, Digit{2});
+
+    ExpectTapes("012");
+  }
+}
+
 TEST_F(ForwardedTellTest, TheTellsOfACrashedGrainNeverFollowThoseOfItsSuccessor) {
   Start(1);
   TellAll<TapeApi>(1, Visit{});

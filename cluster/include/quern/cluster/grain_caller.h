@@ -64,6 +64,13 @@ class Locator {
     return std::nullopt;
   }
 
+  // Calls `done` with true once the messages of a route whose flush has failed have arrived or never will, and with
+  // false if its process may still forward some. Executor only.
+  virtual void FlushLost(const GrainId& /*id*/, const Location& /*route*/,
+                         std::function<void(bool)>&& done) {
+    done(true);
+  }
+
   // Returns true if a host for which LevelOf() has no answer may lack this level. Executor only.
   virtual bool MayFindHostsBelow(uint32_t /*level*/) { return false; }
 
@@ -142,10 +149,12 @@ class GrainCaller {
   // the grain again. Thread-safe.
   void Forget(const GrainId& id, const Epoch& epoch);
 
-  // Forgets all locations in a process that has left the view. Thread-safe.
+  // Forgets all locations in a process of another cluster, without a flush. Thread-safe.
   void ForgetProcess(const remoting::ProcessId& process);
 
-  // Does the same for a process that leaves in order, and may still forward messages. Thread-safe.
+  // Do the same for a process that has left the view, and for one that leaves in order. Either may have forwarded
+  // messages, so later ones wait for a flush. Thread-safe.
+  void OnRemoved(const remoting::ProcessId& process);
   void OnGrainsGone(const remoting::ProcessId& process);
 
   // Returns a function that tells whether every call in progress now has ended. Thread-safe.
