@@ -12,6 +12,7 @@
 #include "manual_store.h"
 #include "quern/quern.h"
 #include "quern/runtime/memory_state_catalog.h"
+#include "quern/runtime/metrics.h"
 #include "quern/runtime/state_transfer.h"
 #include "quern/runtime/stored_map.h"
 #include "quern/testing/status_matchers.h"
@@ -139,6 +140,17 @@ class UnsavedStateTest : public ::testing::Test {
     return text;
   }
 
+  // Fails the save that waits and its first repetition, and lets the next one land.
+  void FailTwice() {
+    for (int i = 0; i < 2; ++i) {
+      ASSERT_EQ(store_.waiting(), 1U);
+      if (i == 1) store_.held_kind.clear();
+      store_.Fail(absl::UnavailableError("no store"));
+      system_.RunFor(200ms);
+    }
+  }
+  double Losses() { return system_.Metrics().Value("quern_unsaved_losses_total", "tally"); }
+
   std::deque<Script> scripts_;
   ManualStore store_;
   StepSystem system_{{.system = {.state_store = &store_}}};
@@ -193,6 +205,77 @@ TEST_F(UnsavedStateTest, AnEndDoesNotSaveForAFailedHandler) {
 
   In([&](Tally& m) -> Status { throw std::runtime_error(fails(m).ToString()); });
   EXPECT_EQ(AfterIdleness(), "101");
+}
+
+TEST_F(UnsavedStateTest, TheLastSaveOutlastsAStoreThatIsUnavailable) {
+  store_.held_kind = "tally";
+  In([](Tally& m) { return ++*m.count, m.DeactivateSoon(), Status(); });
+  system_.RunFor(10ms);
+
+  FailTwice();
+
+  EXPECT_EQ(AfterIdleness(), "101");
+  EXPECT_EQ(Losses(), 0);
+}
+
+TEST_F(UnsavedStateTest, ASaveWithEarlierChangesOutlastsAStoreThatIsUnavailable) {
+  const Script adds = [](Tally& m) { return ++*m.count, Status(); };
+  const auto add = [](int64_t& count) { count += 10; };
+  const std::pair<Script, Script> cases[] = {
+      {adds, [](Tally& m) { return m.count.Save(); }},
+      {adds, [&](Tally& m) { return m.count.Update(add); }},
+      {adds, [&](Tally& m) { return m.count.UpdateSoon(add); }},
+      {[](Tally& m) { return m.map.Set(1, 1), Status(); },
+       [](Tally& m) { return ++*m.count, m.count.Save(); }}};
+
+  for (const auto& [first, second] : cases) {
+    In(first);
+    store_.held_kind = "tally";
+    auto saved = tally_.AskAsync(Add(second));
+    system_.RunFor(10ms);
+    FailTwice();
+    EXPECT_THAT(saved.Await(), IsOk());
+  }
+
+  EXPECT_EQ(AfterIdleness(), "124 entry");
+  EXPECT_EQ(Losses(), 0);
+}
+
+TEST_F(UnsavedStateTest, AnUpdateAfterAReadStillFailsAtOnce) {
+  In([](Tally& m) { return *m.count == 100 ? Status() : No(); });
+  store_.held_kind = "tally";
+  auto saved =
+      tally_.AskAsync(Add([](Tally& m) { return m.count.Update([](int64_t& n) { ++n; }); }));
+  system_.RunFor(10ms);
+
+  store_.Fail(absl::UnavailableError("no store"));
+
+  EXPECT_THAT(saved.Await(), StatusIs(Code::kUnavailable));
+  EXPECT_EQ(AfterIdleness(), "none");
+  EXPECT_EQ(Losses(), 0);
+}
+
+TEST_F(UnsavedStateTest, ACrashOfTheGrainThatTakesAnEarlierChangeIsCounted) {
+  const Script adds = [](Tally& m) { return ++*m.count, Status(); };
+  const Script throws = [](Tally& m) -> Status {
+    throw std::runtime_error(std::to_string(++*m.count));
+  };
+  In(throws);
+  EXPECT_EQ(AfterIdleness(), "none");
+  EXPECT_EQ(Losses(), 0);
+
+  In(adds);
+  In(throws);
+  EXPECT_EQ(AfterIdleness(), "none");
+  EXPECT_EQ(Losses(), 1);
+
+  In(adds);
+  store_.held_kind = "tally";
+  tally_.Tell(Add([](Tally& m) { return ++*m.count, m.count.Save(); }));
+  system_.RunFor(10ms);
+  store_.Fail(absl::UnavailableError("no store"));
+  EXPECT_EQ(AfterIdleness(), "none");
+  EXPECT_EQ(Losses(), 2);
 }
 
 class OverlappingUpdateTest : public UnsavedStateTest {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
@@ -15,6 +16,7 @@
 #include "grain/name_keeper.h"
 #include "grain/record_write.h"
 #include "grain/store_call.h"
+#include "grain/store_limits.h"
 #include "messaging/handler_error.h"
 #include "quern/runtime/internal/home_gate.h"
 #include "quern/runtime/limits.h"
@@ -28,6 +30,8 @@
 
 namespace quern::internal {
 namespace {
+
+constexpr support::Backoff kOwedSaveBackoff(std::chrono::milliseconds(50), std::chrono::seconds(1));
 
 // Returns true if another try may succeed.
 bool MayPass(absl::StatusCode code) {
@@ -221,12 +225,16 @@ void GrainObject::Deactivate(Turn& turn, Status* why) {
 }
 
 Status GrainObject::RunOnDeactivate(Turn& turn, const Status& why) {
-  return activation_.RunGuarded(turn, "OnDeactivate", [&](Context&) {
+  bool has_unsaved = false;
+  Status ended = activation_.RunGuarded(turn, "OnDeactivate", [&](Context&) {
     const auto may_write = [&] {
       return record() != nullptr && state_lost_.ok() && activation_.MayServe();
     };
     // A hook that only takes a saved value apart must not cause a save.
-    const bool has_unsaved = may_write() && record()->NeedsLastSave();
+    has_unsaved = record() != nullptr &&
+                  (record()->unsaved().is_watching() ? record()->NeedsLastSave()
+                                                     : record()->HasAcknowledgedChange());
+    if (has_unsaved) record()->unsaved().NoteLeftChange();
     instance_.grain->OnDeactivate(why);
     if (has_unsaved && may_write() && record()->NeedsLastSave()) {
       const Status saved = record()->Save(/*clears=*/false, WriteMode::kWait);
@@ -235,6 +243,20 @@ Status GrainObject::RunOnDeactivate(Turn& turn, const Status& why) {
     if (has_eager_note_ && why.ok()) DeleteEagerNote(activation_);
     return may_write() ? record()->FinishClear() : absl::OkStatus();
   });
+  if (record() != nullptr &&
+      (record()->HasDroppedChange() || (has_unsaved && record()->HasAcknowledgedChange()))) {
+    ReportLoss(!state_lost_.ok() ? state_lost_ : !ended.ok() ? ended : why);
+  }
+  return ended;
+}
+
+void GrainObject::ReportLoss(const Status& why) const {
+  const GrainId& id = activation_.grain_id();
+  activation_.services().grain_host().last_saves().NoteLoss(id.kind);
+  activation_.services().logger().Log(
+      LogLevel::kError, "a grain may have lost changes that its handlers had left unsaved",
+      {{"grain", id},
+       {"why", why.ok() ? "a handler has failed, or the lease has ended" : why.ToString()}});
 }
 
 void GrainObject::Destroy() {
@@ -276,6 +298,27 @@ Status GrainObject::BeforeWrite() {
 StatusOr<StateClaim> GrainObject::Write(const StateClaim& claim, StateSnapshot* snapshot) {
   if (Status ready = BeforeWrite(); !ready.ok()) return ready;
   return RecordWrite(activation_, claim, snapshot).Await();
+}
+
+// A stop leaves it one state_timeout, so that a store that is gone does not use up the time of the stop.
+StatusOr<StateClaim> GrainObject::WriteOwed(const StateClaim& claim,
+                                            const StateSnapshot* snapshot) {
+  if (Status ready = BeforeWrite(); !ready.ok()) return ready;
+  const Clock& clock = activation_.services().clock();
+  Time until = TimeAfter(clock.Now(), kOwedSavePatience);
+  for (int64_t retries = 0;; ++retries) {
+    if (activation_.StopRequested() || activation_.services().stopping())
+      until = std::min(until, TimeAfter(clock.Now(), options().state_timeout));
+    std::optional<StateSnapshot> copy;
+    if (snapshot != nullptr) copy = *snapshot;
+    StatusOr<StateClaim> written = RecordWrite(activation_, claim, copy ? &*copy : nullptr).Await();
+    const Time next = TimeAfter(clock.Now(), kOwedSaveBackoff.At(retries));
+    if (!absl::IsUnavailable(written.status()) || next >= until || !activation_.MayServe())
+      return written;
+    Waiter waiter;
+    waiter.Wait(next, /*cancellable=*/false);
+    if (!activation_.MayServe()) return written;
+  }
 }
 
 StatusOr<RowPage> GrainObject::ReadRows(const StateClaim& claim, const RowRange& range) {

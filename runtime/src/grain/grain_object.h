@@ -74,6 +74,7 @@ class GrainObject final : public RecordHost {
   void NoteUniqueChange() override { sets_unique_ = true; }
   Status BeforeWrite() override;
   StatusOr<StateClaim> Write(const StateClaim& claim, StateSnapshot* snapshot) override;
+  StatusOr<StateClaim> WriteOwed(const StateClaim& claim, const StateSnapshot* snapshot) override;
   StatusOr<RowPage> ReadRows(const StateClaim& claim, const RowRange& range) override;
   StatusOr<std::vector<StoredEvent>> ReadEvents(const StateClaim& claim, EventRange range) override;
   void LoseState(const Status& why) override;
@@ -95,6 +96,7 @@ class GrainObject final : public RecordHost {
   Status Construct(Turn& turn);
   // Fails if the hook throws.
   Status RunOnDeactivate(Turn& turn, const Status& why);
+  void ReportLoss(const Status& why) const;
   Status ClaimState(System& system);
   KindRegistration& registration() const;
   // Waits until the grain would return after a crash.

@@ -1,10 +1,13 @@
 // Counts the saves in OnDeactivate that have failed. No asker learns of them, so the stop of a node
-// reports them. Thread-safe.
+// reports them. It also counts the activations that may have lost unsaved changes. Thread-safe.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_LAST_SAVES_H_
 #define QUERN_RUNTIME_SRC_GRAIN_LAST_SAVES_H_
 
 #include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
 
 #include <absl/strings/str_cat.h>
 #include <absl/synchronization/mutex.h>
@@ -20,6 +23,15 @@ class LastSaves {
     absl::MutexLock lock(&mutex_);
     if (failed_++ == 0)
       first_ = Status(why.code(), absl::StrCat(id.ToString(), ": ", std::string(why.message())));
+  }
+
+  void NoteLoss(const std::string& kind) {
+    absl::MutexLock lock(&mutex_);
+    ++losses_[kind];
+  }
+  std::map<std::string, uint64_t> LossesByKind() const {
+    absl::MutexLock lock(&mutex_);
+    return losses_;
   }
 
   void Forget() {
@@ -40,6 +52,7 @@ class LastSaves {
   mutable absl::Mutex mutex_;
   size_t failed_ ABSL_GUARDED_BY(mutex_) = 0;
   Status first_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, uint64_t> losses_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quern::internal

@@ -24,6 +24,9 @@ inline constexpr size_t kStoreCallsPerTurn = 16;
 // An activation that a cluster has ordered waits so long for its turn. Then its callers wait instead.
 inline constexpr Duration kOrderedTurnWaitMax = std::chrono::milliseconds(500);
 
+// A save with changes that earlier handlers have left unsaved is repeated so long while its store is unavailable.
+inline constexpr Duration kOwedSavePatience = std::chrono::minutes(10);
+
 }  // namespace quern::internal
 
 #endif  // QUERN_RUNTIME_SRC_GRAIN_STORE_LIMITS_H_

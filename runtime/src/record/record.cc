@@ -84,8 +84,20 @@ void Record::WatchChanges() {
   unsaved_.Watch();
 }
 
-bool Record::NeedsLastSave() {
-  if (eraser_ != nullptr || !unsaved_.MayBeKept()) return false;
+bool Record::NeedsLastSave() { return unsaved_.MayBeKept() && HasChange(); }
+
+bool Record::HasAcknowledgedChange() { return unsaved_.has_success() && HasChange(); }
+
+// A handler mostly uses the value after its own save only to reply, which is not worth an encoding.
+void Record::NoteUpdate() {
+  const bool is_open =
+      unsaved_.has_later_success() && !unsaved_.has_left_change() && transaction_ == nullptr;
+  if (is_open && value_->was_used() && value_->Differs()) unsaved_.NoteLeftChange();
+  value_->NoteUpdate();
+}
+
+bool Record::HasChange() {
+  if (eraser_ != nullptr) return false;
   bool has_changed_loan = true;
   (void)Caught([&] { has_changed_loan = parts_.FindChangedLoans(); });
   if (has_changed_loan) unsaved_.NotePartChange();
@@ -131,8 +143,17 @@ Status Record::Save(bool clears, WriteMode mode) {
   // wait belong to their own saves, which follow in the order of their calls.
   RecordValue::Encoded value;
   std::vector<Collected> changes;
+  const UnsavedChanges earlier = unsaved_;
+  const bool is_in_use = clears || value_->is_in_use();
+  const bool may_be_mixed =
+      value_->was_used() && !(value_->is_updated() && earlier.has_later_success());
+  const uint64_t digest = value_->digest();
   unsaved_.NoteSave();
   Status saved = value_->Collect(clears, value);
+  // If the caller has not touched the value, a change can only be that of an earlier handler.
+  const bool differs = earlier.has_success() && (!saved.ok() || value_->digest() != digest);
+  value.is_owed = earlier.has_left_change() || (differs && !is_in_use);
+  const bool is_at_risk = value.is_owed || (differs && may_be_mixed);
   if (!parts_.all().empty()) saved.Update(CollectParts(clears, changes));
   if (has_second_value_ || !parts_.mistake().ok()) saved.Update(CheckMembers());
   if (HoldsSaves()) mode = WriteMode::kHoldForReply;
@@ -144,6 +165,8 @@ Status Record::Save(bool clears, WriteMode mode) {
   // A conflict must fail no other call, so this save shares no write.
   if (value.changes_unique) mode = WriteMode::kWait;
   saved = in_system_ ? Apply(&value, changes, saved, mode) : absl::OkStatus();
+  if (is_at_risk)
+    risked_write_ = std::max(risked_write_, saved.ok() ? queue_.pushed() : UINT64_MAX);
   if (saved.ok()) value_->OnSaved(clears);
   return saved;
 }
@@ -183,6 +206,7 @@ Status Record::Apply(RecordValue::Encoded* value, std::span<const Collected> cha
   if (value != nullptr) {
     image_.content().value = std::move(value->stored);
     image_.set_json(std::move(value->json));
+    if (value->is_owed && transaction_ == nullptr) queue_.OweNextWrite();
   }
   for (const Collected& one : changes) {
     if (one.change.apply) one.change.apply();

@@ -56,8 +56,18 @@ class Record {
 
   // Call these after OnActivate, after each handler of the program, and at the end of the activation.
   void WatchChanges();
-  void NoteHandlerEnd(bool failed) { unsaved_.NoteHandlerEnd(failed, value_->is_used()); }
+  void NoteHandlerEnd(bool failed) {
+    unsaved_.NoteHandlerEnd(failed, value_->is_used());
+    value_->NoteHandlerEnd();
+  }
   bool NeedsLastSave();
+  // Call it before the function of an Update(), while the changes of earlier handlers can still be told apart.
+  void NoteUpdate();
+
+  // Returns true if memory may have a change of a handler that has succeeded, which no save has collected.
+  bool HasAcknowledgedChange();
+  // Returns true if a save has collected such a change, and has not stored it. No write may be under way.
+  bool HasDroppedChange() const { return queue_.stored() < risked_write_; }
 
   // While it is not null, it takes the saves and the writes.
   RecordTransaction* transaction() const { return transaction_; }
@@ -90,6 +100,7 @@ class Record {
     PartChange change;
   };
 
+  bool HasChange();
   Status CollectParts(bool clears, std::vector<Collected>& changes);
   // `value` is null if it stays as it is. An error in `collected` fails the save in its turn.
   Status Apply(RecordValue::Encoded* value, std::span<const Collected> changes,
@@ -113,6 +124,7 @@ class Record {
   // The record of a global grain may come from a store with rows, whose wake-up ends with the next write.
   bool may_lack_wake_up_ = false;
   UnsavedChanges unsaved_;
+  uint64_t risked_write_ = 0;  // the last one that may have had changes of earlier handlers
   const Envelope* eraser_ = nullptr;
   RecordTransaction* transaction_ = nullptr;
   std::optional<WallTime> noted_replies_due_;

@@ -39,6 +39,9 @@ class RecordHost {
   // Moves the snapshot to the store, or clears the record if it is null. Fails as State::Save() does.
   // Suspends.
   virtual StatusOr<StateClaim> Write(const StateClaim& claim, StateSnapshot* snapshot) = 0;
+  // Acts as Write(), but repeats a write that is guaranteed not to have been applied, while the grain is its owner.
+  virtual StatusOr<StateClaim> WriteOwed(const StateClaim& claim,
+                                         const StateSnapshot* snapshot) = 0;
   // Have the contracts of the stores' functions. Suspend.
   virtual StatusOr<RowPage> ReadRows(const StateClaim& claim, const RowRange& range) = 0;
   virtual StatusOr<std::vector<StoredEvent>> ReadEvents(const StateClaim& claim,

@@ -183,6 +183,7 @@ Status RecordValue::Collect(bool clears, Encoded& encoded) {
   lacks_snapshot_ = false;
   if (clears) unique_values_.clear();
   typed_.set_used(false);
+  was_used_ = is_updated_ = false;
   if ((clears && !typed_.ResetValue()) || record_.host() == nullptr) {
     if (is_watched_) digest_ = Digest();
     return absl::OkStatus();

@@ -22,6 +22,7 @@ class RecordValue {
     StoredValue stored;
     std::string json;
     bool changes_unique = false;  // a field of GrainOptions::unique
+    bool is_owed = false;         // it has changes that earlier handlers have acknowledged
   };
 
   RecordValue(Record& record, TypedValue& typed, uint32_t version)
@@ -52,9 +53,20 @@ class RecordValue {
   void OnSaved(bool clears);
 
   // Returns true if the program has got the value for writing since the last Collect() or Watch().
-  bool is_used() const { return typed_.is_used(); }
+  bool is_used() const { return was_used_ || typed_.is_used(); }
+  // Likewise before the end of the last handler, and after it. An update counts only for the latter.
+  bool was_used() const { return was_used_; }
+  bool is_in_use() const { return is_updated_ || typed_.is_used(); }
+  bool is_updated() const { return is_updated_; }
+  void NoteUpdate() { is_updated_ = true; }
+  void NoteHandlerEnd() {
+    was_used_ = is_used();
+    is_updated_ = false;
+    typed_.set_used(false);
+  }
   // From now on, Differs() compares the value with the present one, or with that of a later Collect().
   void Watch();
+  uint64_t digest() const { return digest_; }
   bool Differs() const { return DiffersFrom(digest_); }
   // Likewise for one moment. Present() encodes the value only if it is_used().
   uint64_t Present() const { return is_watched_ && is_used() ? Digest() : digest_; }
@@ -101,6 +113,8 @@ class RecordValue {
   bool exists_ = false;
   bool keeps_json_ = false;
   bool is_watched_ = false;
+  bool was_used_ = false;
+  bool is_updated_ = false;
   bool lacks_snapshot_ = false;  // the image has one that the store has not got yet
   uint64_t digest_ = 0;
   std::vector<JsonValue> unique_values_;

@@ -44,7 +44,11 @@ Status StateBase::AwaitSaved() {
 
 StatusOr<bool> StateBase::AddLayout() { return record_.AddLayout(); }
 
-Status StateBase::BeginUpdate() { return record_.parts().BeginUpdate(); }
+Status StateBase::BeginUpdate() {
+  Status begun = record_.parts().BeginUpdate();
+  if (begun.ok()) record_.NoteUpdate();
+  return begun;
+}
 void StateBase::EndUpdate(bool undo) { record_.parts().EndUpdate(undo); }
 
 }  // namespace quern::internal

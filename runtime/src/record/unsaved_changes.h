@@ -11,14 +11,14 @@ class UnsavedChanges {
   // Begins after OnActivate, whose changes the next activation repeats.
   void Watch() {
     is_watching_ = true;
-    has_changed_part_ = follows_save_ = false;
+    is_spoiled_ = has_changed_part_ = follows_save_ = false;
   }
   // Gives up the changes for good, because they may be half made.
-  void Spoil() { is_watching_ = false; }
-  bool is_watching() const { return is_watching_; }
+  void Spoil() { is_spoiled_ = true; }
+  bool is_watching() const { return is_watching_ && !is_spoiled_; }
 
   void NoteSave() {
-    has_changed_part_ = has_success_ = has_failure_ = false;
+    has_changed_part_ = has_success_ = has_failure_ = has_left_change_ = has_later_success_ = false;
     follows_save_ = true;
   }
   void NotePartChange() {
@@ -33,16 +33,28 @@ class UnsavedChanges {
   void NoteHandlerEnd(bool failed, bool has_used_value) {
     has_failure_ |= failed;
     has_success_ |= !failed && (has_used_value || !follows_save_);
+    has_later_success_ |= !failed && !follows_save_;
+    has_left_change_ |= !failed && has_changed_part_;
     follows_save_ = false;
   }
+  // Returns true if a handler has succeeded since the last save, and so may have acknowledged a change.
+  bool has_success() const { return is_watching_ && has_success_; }
+  // Likewise, but not the handler that has made the last save.
+  bool has_later_success() const { return is_watching_ && has_later_success_; }
+  // Say that it has, for certain.
+  void NoteLeftChange() { has_left_change_ = true; }
+  bool has_left_change() const { return has_success() && has_left_change_; }
   // Returns false if only failed handlers can have made or seen a change.
-  bool MayBeKept() const { return is_watching_ && (has_success_ || !has_failure_); }
+  bool MayBeKept() const { return is_watching() && (has_success_ || !has_failure_); }
 
  private:
   bool is_watching_ = false;
+  bool is_spoiled_ = false;
+  bool has_left_change_ = false;
   bool has_changed_part_ = false;
   bool follows_save_ = false;  // no handler has ended since the last save, and no part has changed
   bool has_success_ = false;   // of a handler that did not end with that save
+  bool has_later_success_ = false;
   bool has_failure_ = false;
 };
 

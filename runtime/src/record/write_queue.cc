@@ -69,7 +69,8 @@ Status WriteQueue::Store(uint64_t number, StateSnapshot* snapshot) {
   const StatusOr<StateClaim> written =
       joint_ != nullptr && snapshot != nullptr
           ? std::exchange(joint_, nullptr)->Write(claim_, *snapshot)
-          : host_->Write(claim_, snapshot);
+      : stored_ < owed_.load(std::memory_order_relaxed) ? host_->WriteOwed(claim_, snapshot)
+                                                        : host_->Write(claim_, snapshot);
   in_flight_.store(false, std::memory_order_relaxed);
   if (!written.ok()) return written.status();
   QUERN_CHECK(number > stored_);  // confirmations arrive in order

@@ -69,6 +69,13 @@ class WriteQueue {
   // Writes, or leaves that to the HeldSaves. Call it at the Front. Fails as State::Save() does. Suspends.
   Status Push(Write& write, WriteMode mode);
 
+  // Makes the next write, and those before it, outlast a store that is unavailable. Call it at the Front.
+  void OweNextWrite() { owed_.store(pushed_ + 1, std::memory_order_relaxed); }
+
+  // Return the numbers of the last writes. Call stored() only while no write is under way.
+  uint64_t pushed() const { return pushed_; }
+  uint64_t stored() const { return stored_; }
+
   // Writes now, as RecordHost::Write() does. It stands for all writes up to `number`. Suspends.
   Status Store(uint64_t number, StateSnapshot* snapshot);
 
@@ -88,7 +95,8 @@ class WriteQueue {
   std::unique_ptr<JointWrite> joint_;
   uint64_t pushed_ = 0;
   uint64_t stored_ = 0;
-  uint64_t last_event_ = 0;  // that the store has
+  uint64_t last_event_ = 0;        // that the store has
+  std::atomic<uint64_t> owed_{0};  // relaxed: the lock of the HeldSaves orders it before that write
   std::atomic<bool> in_flight_{false};
 };
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cell/dead_letters.h"
+#include "grain/grain_host.h"
 #include "grain/local_reads.h"
 #include "grain/store_upgrade.h"
 #include "metrics/ask_counts.h"
@@ -106,6 +107,11 @@ class Collector {
     Add("quern_state_stores_older_format", kGauge, core_.store_upgrade().CountOlderStores());
     snapshot_.metrics.back().help =
         "State stores that keep an older format until the upgrade is final.";
+    for (const auto& [kind, losses] : core_.grain_host().last_saves().LossesByKind()) {
+      Add("quern_unsaved_losses_total", kCounter, losses, "kind", kind);
+      snapshot_.metrics.back().help =
+          "Activations that may have lost changes which their handlers had left unsaved.";
+    }
   }
 
   void OfLocalReads() {
