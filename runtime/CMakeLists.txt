@@ -115,6 +115,7 @@ quern_cc_library(
     src/codec/value_reader.cc
     src/codec/value_writer.cc
     src/codec/wire_name.cc
+    src/codec/wire_sort.cc
     src/codec/wire_time.cc
     src/description/former_names.cc
     src/json/json_field.cc

@@ -4,8 +4,9 @@ if(NOT TARGET quern_postgres_state_store OR NOT TARGET quern_sqlite_state_store)
 endif()
 quern_cc_test(
   NAME quern_changes_test
-  SRCS changes_test.cc event_changes_test.cc
-  DEPS quern::node quern::node_testing quern::runtime_testing quern::json absl::strings)
+  SRCS bare_values_test.cc changes_test.cc event_changes_test.cc
+  DEPS quern::node quern::node_testing quern::runtime_testing quern::json absl::strings protobuf::libprotobuf)
+quern_unit(quern_changes_test bare_values bare_values)
 quern_unit(quern_changes_test events event_changes)
 
 quern_cc_test(

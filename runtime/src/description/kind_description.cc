@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "codec/own_layout.h"
+#include "codec/wire_sort.h"
 #include "description/former_names.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/cause.h"
@@ -100,6 +101,7 @@ std::map<std::string, std::string> MessageLayoutsOf(const WireTable* wire) {
     const std::string name(wire->entries[i].type_name());
     add("the message " + name, wire->entries[i].message_form);
     add("the reply to " + name, wire->entries[i].reply_form);
+    layouts.try_emplace("the reply to " + name, SortInPlaceOfLayout(SortOfReply(wire->entries[i])));
   }
   return layouts;
 }
@@ -261,9 +263,13 @@ std::vector<std::string> KindDescription::RefusalsOf(
     const std::map<std::string, std::string>& own) const {
   std::set<std::string> texts;
   for (const auto& [what, layout] : messages) {
-    if (const auto read = own.find(what); read != own.end())
-      AddRefusals(TranslationIn({}, "", layout, read->second), what, /*with_declared=*/false,
-                  texts);
+    const auto read = own.find(what);
+    if (read == own.end()) continue;
+    AddRefusals(TranslationIn({}, "", layout, read->second), what, /*with_declared=*/false, texts);
+    // During an upgrade, each release answers the other.
+    Status same = CheckWireSorts(SortDeclaredBy(layout), SortDeclaredBy(read->second));
+    same.Update(CheckWireSorts(SortDeclaredBy(read->second), SortDeclaredBy(layout)));
+    if (!same.ok()) texts.insert(absl::StrCat(what, " ", same.message()));
   }
   return {texts.begin(), texts.end()};
 }

@@ -86,11 +86,14 @@ void KeyedCall::RunOnce(Envelope& envelope, Context& context) {
 
 KeyedRequest KeyedCall::RequestOf(const Envelope& envelope, WallTime now) const {
   const WallTime expires = WallTimeAfter(now, activation_.kind().options.keep_replies);
-  if (derived_) return {.id = derived_->id, .expires = std::min(expires, derived_->expires)};
+  if (derived_)
+    return {.id = derived_->id,
+            .digest = WithSortOfReply(0, *wire_),
+            .expires = std::min(expires, derived_->expires)};
   const Headers& headers = envelope.extra->headers;
   return {.id = StoredReplies::IdOf(headers.Find(kCallerHeader), wire_->type_name(),
                                     headers.Find(kIdempotencyKeyHeader)),
-          .digest = digest_->OfBytes(),
+          .digest = WithSortOfReply(digest_->OfBytes(), *wire_),
           .expires = digest_->AddTo(expires)};
 }
 
@@ -119,6 +122,15 @@ std::optional<StatusOr<std::string>> KeyedCall::Begin(Envelope& envelope,
     return absl::AlreadyExistsError(
         "a call with this idempotency key and other values has run: send its values to get its "
         "reply");
+  }
+  if (stored.outcome == 0 && envelope.is_ask()) {
+    const Status fits = CheckWireValue(SortOfStoredReply(stored.digest, stored.bytes),
+                                       SortOfReply(*wire_), stored.bytes);
+    if (!fits.ok()) {
+      return absl::DataLossError(
+          absl::StrCat("the first call with this idempotency key has run at ", activation_.Path(),
+                       ", and is not run again, but its stored reply ", fits.message()));
+    }
   }
   if (stored.outcome != StoredReply::kResumable) return Repeat(std::move(stored));
   if (!nested.Resume(stored.bytes)) return CannotRepeat();

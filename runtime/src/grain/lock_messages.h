@@ -30,6 +30,8 @@ struct Call {
   std::string type = {};
   std::string message = {};  // with its layout
   bool has_key = false;      // the commit also stores that the caller's request has run
+  uint8_t message_sort = 0;  // each a WireSort of the caller's program
+  uint8_t reply_sort = 0;
 };
 struct Called {
   int32_t code = 0;        // an absl::StatusCode

@@ -6,6 +6,7 @@
 #include <absl/strings/cord.h>
 
 #include "cell/disposition.h"
+#include "codec/wire_sort.h"
 #include "grain/activation.h"
 #include "grain/copied_ask.h"
 #include "grain/counted_call.h"
@@ -19,19 +20,38 @@
 namespace quern::internal {
 namespace {
 
+Status CheckLockedValue(const char* what, const transaction::Call& call, WireSort written,
+                        WireSort read, std::string_view bytes) {
+  const Status fits = CheckWireValue(written, read, bytes);
+  return fits.ok() ? fits
+                   : absl::DataLossError(what + call.type + " " + std::string(fits.message()));
+}
+
 Status CheckLockedCall(const GrainKind& kind, const WireEntry& wire,
                        const transaction::Call& call) {
   if (!ReturnsReply(kind, wire.signature)) {
     return absl::FailedPreconditionError("its handler of " + call.type + " takes a Deferred");
   }
+  Status fits = CheckLockedValue("the message ", call, SortWithNumber(call.message_sort),
+                                 SortOfMessage(wire), call.message);
+  fits.Update(CheckLockedValue("the reply to ", call, SortOfReply(wire),
+                               SortWithNumber(call.reply_sort), ""));
+  if (!fits.ok()) return fits;
   if (call.has_key || std::ranges::count(kind.options.require_keys, call.type) == 0) return {};
   return absl::InvalidArgumentError("grain kind " + kind.kind +
                                     " requires an idempotency key for " + call.type +
                                     ": begin the transaction in a call with one");
 }
 
-transaction::Called ResultOfLockedCall(const CopiedAsk& ask) {
-  if (ask.status().ok()) return {.bytes = ask.EncodeReply()};
+StatusOr<transaction::Called> ResultOfLockedCall(const CopiedAsk& ask, const WireEntry& wire,
+                                                 const transaction::Call& call) {
+  if (ask.status().ok()) {
+    transaction::Called called{.bytes = ask.EncodeReply()};
+    Status fits = CheckLockedValue("the reply to ", call, SortOfReply(wire),
+                                   SortWithNumber(call.reply_sort), called.bytes);
+    if (!fits.ok()) return fits;
+    return called;
+  }
   transaction::Called failed{ask.status().raw_code(), std::string(ask.status().message())};
   ask.status().ForEachPayload([&](absl::string_view name, const absl::Cord& payload) {
     if (name != kCausePayload) failed.payloads.emplace(name, std::string(payload));
@@ -72,7 +92,7 @@ StatusOr<transaction::Called> RunLockedCall(Activation& activation, const transa
     activation.object().LoseState(filtered.outcome());
     return filtered.outcome();
   }
-  if (has_answered) return ResultOfLockedCall(ask);
+  if (has_answered) return ResultOfLockedCall(ask, *wire, call);
   return absl::FailedPreconditionError("its handler has passed " + call.type + " on");
 }
 

@@ -12,6 +12,12 @@ namespace quern::internal {
 namespace {
 
 constexpr uint64_t kDigestInExpiryMask = (uint64_t{1} << 24) - 1;
+// A digest with a sort has this mark, the sort in 4 bits, and the low 32 bits of the digest of the bytes.
+constexpr uint64_t kMarkOfSort = 0x9d50e7b;
+
+bool HasSortInDigest(uint64_t digest) { return digest >> 36 == kMarkOfSort; }
+
+bool ReplyNeedsSort(const WireForm& form) { return !form.has_layout || form.schema->count == 0; }
 
 const ValueDigest& ValueDigestOf(const WireEntry& wire) {
   const Schema& schema = *wire.message_form.schema;
@@ -44,6 +50,16 @@ Duration TimeToDigest(WallTime from, uint64_t digest) {
 
 }  // namespace
 
+uint64_t WithSortOfReply(uint64_t digest, const WireEntry& wire) {
+  if (!ReplyNeedsSort(wire.reply_form)) return digest;
+  return kMarkOfSort << 36 | static_cast<uint64_t>(SortOfReply(wire)) << 32 | (digest & UINT32_MAX);
+}
+
+WireSort SortOfStoredReply(uint64_t digest, std::string_view bytes) {
+  if (!HasSortInDigest(digest)) return SortDeclaredBy(SplitLayout(bytes).layout);
+  return SortWithNumber(static_cast<uint8_t>(digest >> 32 & 0xf));
+}
+
 uint64_t RequestDigest::OfBytes() const { return DigestOfBytes(bytes_); }
 
 uint64_t RequestDigest::OfValue() const {
@@ -53,15 +69,18 @@ uint64_t RequestDigest::OfValue() const {
 }
 
 WallTime RequestDigest::AddTo(WallTime expires) const {
-  if (IsKnownByItsBytes(wire_->message_form)) return expires;
+  if (IsKnownByItsBytes(wire_->message_form) && !ReplyNeedsSort(wire_->reply_form)) return expires;
   expires = std::min(expires, WallTime::max() - Duration(kDigestInExpiryMask));
   return expires + TimeToDigest(expires, OfValue());
 }
 
 bool RequestDigest::Matches(uint64_t of_bytes, WallTime expires) const {
-  if (of_bytes == OfBytes() || TimeToDigest(expires, OfValue()) == Duration::zero()) return true;
+  const auto is_stored = [of_bytes](uint64_t own) {
+    return ((own ^ of_bytes) & (HasSortInDigest(of_bytes) ? UINT32_MAX : UINT64_MAX)) == 0;
+  };
+  if (is_stored(OfBytes()) || TimeToDigest(expires, OfValue()) == Duration::zero()) return true;
   return wire_->message_form.has_layout &&
-         std::ranges::count(ValueDigestOf(*wire_).OfEarlierForms(bytes_), of_bytes) != 0;
+         std::ranges::any_of(ValueDigestOf(*wire_).OfEarlierForms(bytes_), is_stored);
 }
 
 }  // namespace quern::internal

@@ -2,18 +2,26 @@
 //
 // A stored reply has the digest of the message's bytes, which older programs compare. But equal values can
 // have other bytes. So the low bits of its expiry hold a digest of the value, which costs no space, and which
-// older programs keep. A value type.
+// older programs keep. A reply without a layout has its sort in the upper half of the first digest; older programs
+// then match by the second. A value type.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_REQUEST_DIGEST_H_
 #define QUERN_RUNTIME_SRC_GRAIN_REQUEST_DIGEST_H_
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
+#include "codec/wire_sort.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/internal/wire_table.h"
 
 namespace quern::internal {
+
+// Returns the digest to store with a reply of this message.
+uint64_t WithSortOfReply(uint64_t digest, const WireEntry& wire);
+// Returns the sort of a stored reply with this digest and these bytes.
+WireSort SortOfStoredReply(uint64_t digest, std::string_view bytes);
 
 class RequestDigest {
  public:

@@ -8,13 +8,14 @@
 #include <string_view>
 
 #include "codec/own_layout.h"
+#include "codec/wire_sort.h"
 #include "quern/runtime/internal/wire_table.h"
 #include "quern/runtime/status.h"
 
 namespace quern::internal {
 
 // Returns the declaration of this program, which is never destroyed: the length of the message's
-// layout, that layout, and the reply's. It is empty if neither is a struct with fields.
+// layout, that layout, and the reply's. A bare value has its sort in the place of a layout.
 const std::string& LayoutsOf(const WireEntry& entry);
 
 // Returns true if the message is a number or a bool, whose name on the wire does not tell its type.
@@ -32,6 +33,8 @@ struct PeerLayouts {
   std::string_view message_layout;  // the peer's; it points into `declared`
   TranslationPtr message;           // null if the message is read as it is
   TranslationPtr reply;             // null if the reply is sent as it is
+  WireSort message_sort;
+  WireSort reply_sort;
 };
 
 }  // namespace quern::internal

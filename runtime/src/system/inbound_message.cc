@@ -27,6 +27,12 @@
 namespace quern::internal {
 namespace {
 
+// How the program of an asker differs from this one in the type of the reply.
+struct ToAsker {
+  TranslationPtr translation = nullptr;  // null if it has the same layout
+  WireSort sort = WireSort::kAny;        // kAny unless it has another sign
+};
+
 // Receives the reply to an ask from a peer. Provides memory for the reply, encodes it and passes it
 // on, all on the replier's thread.
 //
@@ -34,13 +40,14 @@ namespace {
 // asker's side of the envelope, so GiveUp() may access the envelope while Done() runs.
 class InboundAsk final : public Completion, public RemoteAsker {
  public:
-  InboundAsk(CellServices& services, Envelope* envelope, const InboundType& type,
-             TranslationPtr to_asker, ArrivedMessage& message)
+  InboundAsk(CellServices& services, Envelope* envelope, const InboundType& type, ToAsker to_asker,
+             ArrivedMessage& message)
       : services_(services),
         envelope_(envelope),
         wire_(type.entry),
         as_json_(type.reply_as_json),
-        to_asker_(std::move(to_asker)),
+        to_asker_(std::move(to_asker.translation)),
+        sort_of_asker_(to_asker.sort),
         checks_enums_(wire_->reply_form.may_hide_names && !message.layouts.empty()),
         on_reply_(std::move(message.on_reply)),
         slot_(HasSmallSlot() ? small_slot_.data()
@@ -73,6 +80,7 @@ class InboundAsk final : public Completion, public RemoteAsker {
     }
     if (checks_enums_ && reply.status.ok()) CheckEnums(reply);
     if (to_asker_ != nullptr && reply.status.ok()) Translate(reply);
+    if (sort_of_asker_ != WireSort::kAny && reply.status.ok()) CheckSign(reply);
     wire_->signature->destroy_slot(slot_);
     if (Turn* turn = CurrentTurn(); turn != nullptr) turn->cell->FillSender(&reply.sender);
     on_reply_(reply);
@@ -118,11 +126,20 @@ class InboundAsk final : public Completion, public RemoteAsker {
                                        std::string(applied.message()));
   }
 
+  [[gnu::noinline]] void CheckSign(EncodedReply& reply) const {
+    const Status fits = CheckWireValue(SortOfReply(*wire_), sort_of_asker_, reply.body);
+    if (fits.ok()) return;
+    reply.body.clear();
+    reply.status =
+        absl::DataLossError("the handler has run, but its reply " + std::string(fits.message()));
+  }
+
   CellServices& services_;
   Envelope* const envelope_;
   const WireEntry* const wire_;
   const JsonShape* const as_json_;
   const TranslationPtr to_asker_;  // null if the asker has the same layout of the reply
+  const WireSort sort_of_asker_;   // kAny unless it has another sign
   const bool checks_enums_;        // the asker is a program that reads them by name
   absl::AnyInvocable<void(EncodedReply&)> on_reply_;
   alignas(std::max_align_t) std::array<char, 48> small_slot_;
@@ -165,7 +182,7 @@ Status DecodeMessage(SystemCore& core, const WireEntry& entry, std::string_view 
 // Implements DecodeInbound() for a body that this program reads as it is.
 StatusOr<RemoteMessage> MakeInbound(SystemCore& core, const InboundType& type,
                                     ArrivedMessage& message, std::string_view body,
-                                    TranslationPtr to_asker) {
+                                    ToAsker to_asker) {
   const WireEntry* const entry = type.entry;
   const bool ask = static_cast<bool>(message.on_reply);
   Envelope* envelope =
@@ -203,11 +220,20 @@ StatusOr<RemoteMessage> MakeInbound(SystemCore& core, const InboundType& type,
   return RemoteMessage(envelope);
 }
 
-// Implements DecodeInbound() for a message of a program whose structs differ from this one's.
+// Implements DecodeInbound() for a message of a program whose types differ from this one's.
 [[gnu::noinline]] StatusOr<RemoteMessage> MakeTranslated(SystemCore& core, const InboundType& type,
                                                          ArrivedMessage& message) {
   const StatusOr<PeerLayouts> peer = PeerLayouts::Read(*type.entry, message.layouts);
   if (!peer.ok()) return NotHandled(*type.entry, peer.status());
+  const auto refuse = [&](const char* what, const Status& why) {
+    return NotHandled(*type.entry, Reworded(why, what + std::string(why.message())));
+  };
+  const WireSort reply = SortOfReply(*type.entry);
+  if (Status same = CheckWireSorts(reply, peer->reply_sort); message.on_reply && !same.ok())
+    return refuse("the reply ", same);
+  if (Status fits = CheckWireValue(peer->message_sort, SortOfMessage(*type.entry), message.body);
+      !fits.ok())
+    return refuse("the message ", fits);
   std::string_view body = message.body;
   std::string translated;
   std::string original;
@@ -220,7 +246,9 @@ StatusOr<RemoteMessage> MakeInbound(SystemCore& core, const InboundType& type,
     if (dropped) original = JoinLayout({.layout = peer->message_layout, .value = body});
     body = translated;
   }
-  StatusOr<RemoteMessage> made = MakeInbound(core, type, message, body, peer->reply);
+  StatusOr<RemoteMessage> made = MakeInbound(
+      core, type, message, body,
+      {peer->reply, DifferInSign(reply, peer->reply_sort) ? peer->reply_sort : WireSort::kAny});
   if (made.ok() && !original.empty()) {
     made->get()->extra->original = std::make_unique<const std::string>(std::move(original));
   }
@@ -263,7 +291,7 @@ StatusOr<InboundType> FindInboundType(SystemCore& core, std::string_view kind,
   if (!is_alike || message.body.starts_with(kLayoutTag)) [[unlikely]] {
     return MakeTranslated(core, type, message);
   }
-  return MakeInbound(core, type, message, message.body, nullptr);
+  return MakeInbound(core, type, message, message.body, {});
 }
 
 }  // namespace quern::internal

@@ -7,6 +7,7 @@
 
 #include "base/describe_exception.h"
 #include "codec/own_layout.h"
+#include "codec/wire_sort.h"
 #include "grain/activation.h"
 #include "grain/grain_proxy.h"
 #include "quern/runtime/call_headers.h"
@@ -145,7 +146,8 @@ StatusOr<std::string> Transaction::Impl::Call(const GrainId& id, const internal:
   if (!failure_.ok()) return failure_;
   if (Status passed = PassOutboundFilters(id, wire.type_name()); !passed.ok()) return passed;
   StatusOr<transaction::Called> called = locks_->Call(
-      id, {0, std::string(wire.type_name()), EncodeWithLayout(wire, message), has_key_});
+      id, {0, std::string(wire.type_name()), EncodeWithLayout(wire, message), has_key_,
+           static_cast<uint8_t>(SortOfMessage(wire)), static_cast<uint8_t>(SortOfReply(wire))});
   if (!called.ok()) return Fail(called.status());
   if (called->code == 0) return std::move(called->bytes);
   Status error(static_cast<absl::StatusCode>(called->code), called->bytes);
