@@ -12,6 +12,7 @@
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/kind_description.h"
 #include "quern/runtime/memory_state_store.h"
+#include "quern/runtime/stored_map.h"
 #include "quern/runtime/transaction.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/test_cluster.h"
@@ -55,6 +56,34 @@ HostedKind Echoes() {
   return KindOf<Echoer<R>>({.keep_replies = 1h, .transactional = true});
 }
 
+struct Put {
+  int64_t bits = 0;
+  bool in_map = false;
+};
+struct Show {};
+struct TallyApi : Protocol<void(Put), std::string(Show)> {
+  static constexpr std::string_view kKind = "tally";
+};
+
+template <typename T>
+struct Tally : Grain<TallyApi> {
+  explicit Tally(uint32_t version) : total(this, version) {}
+
+  Status On(const Put& put) {
+    (put.in_map ? parts.Edit("x") : *total) = static_cast<T>(put.bits);
+    return total.Save();
+  }
+  std::string On(const Show&) { return std::to_string(parts.empty() ? *total : *parts.Find("x")); }
+
+  State<T> total;
+  StoredMap<std::string, T> parts{this, "parts"};
+};
+
+template <typename T>
+HostedKind Tallies(uint32_t version = 1) {
+  return KindOf<Tally<T>>({.activate_tries = 1}, version);
+}
+
 auto IsRefused(const std::string& why) {
   return ::testing::Property(
       &Status::message,
@@ -90,6 +119,11 @@ class BareValuesTest : public ::testing::Test {
   template <typename R>
   int CountRuns() {
     return system().Grain<EchoApi<R>>("a").Ask(Runs{}).value();
+  }
+
+  Status Save(const std::string& key, Put put) { return system().Grain<TallyApi>(key).Ask(put); }
+  StatusOr<std::string> Read(const std::string& key) {
+    return system().Grain<TallyApi>(key).Ask(Show{});
   }
 
  private:
@@ -172,6 +206,41 @@ TEST_F(BareValuesTest, ARetryGetsNoStoredReplyOfAnotherSortAndDoesNotRunAgain) {
 
   EXPECT_EQ(AskWithKey<uint64_t>(5000).value(), 5000U);
   EXPECT_EQ(CountRuns<uint64_t>(), 3);
+}
+
+TEST_F(BareValuesTest, AStoredIntegerKeepsItsSign) {
+  Deploy(Tallies<int64_t>());
+  ASSERT_THAT(Save("debt", {-5}), IsOk());
+  ASSERT_THAT(Save("entry", {-5, true}), IsOk());
+  ASSERT_THAT(Save("credit", {5}), IsOk());
+
+  Deploy(Tallies<uint64_t>());
+  EXPECT_THAT(Read("debt").status(), IsRefused("its type was signed"));
+  EXPECT_THAT(Read("entry").status(), IsRefused("its type was signed"));
+  EXPECT_EQ(Read("credit").value(), "5");
+  EXPECT_THAT(Save("huge", {-1}), IsRefused("higher schema version"));
+  EXPECT_THAT(Save("huge entry", {-1, true}), IsRefused("a map with another name"));
+
+  Deploy(Tallies<int64_t>());
+  EXPECT_EQ(Read("debt").value(), "-5");
+  EXPECT_EQ(Read("entry").value(), "-5");
+
+  Deploy(Tallies<uint64_t>(/*version=*/2));
+  EXPECT_THAT(Read("debt").status(), IsRefused("its type was signed"));
+  EXPECT_THAT(Save("credit", {-1}), IsOk());
+}
+
+TEST_F(BareValuesTest, ANarrowUnsignedIntegerMayGrowButNotBecomeSignedThen) {
+  Deploy(Tallies<uint32_t>());
+  ASSERT_THAT(Save("huge", {5}), IsOk());
+
+  Deploy(Tallies<uint64_t>());
+  ASSERT_THAT(Save("huge", {-1}), IsOk());
+  ASSERT_THAT(Save("entry", {-1, true}), IsOk());
+
+  Deploy(Tallies<int64_t>());
+  EXPECT_THAT(Read("huge").status(), IsRefused("its type was unsigned"));
+  EXPECT_THAT(Read("entry").status(), IsRefused("its type was unsigned"));
 }
 
 template <typename Old, typename New>

@@ -10,6 +10,7 @@
 #include "codec/own_layout.h"
 #include "codec/wire_sort.h"
 #include "description/former_names.h"
+#include "description/stored_signs.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/wire_table.h"
@@ -132,7 +133,8 @@ void ProjectionVersions::Add(const std::vector<std::string>& listed,
 Status KindDescription::Admits(const KindRelease& release) const {
   for (const auto& [name, read] : release.maps) {
     const auto written = map_sorts.find(name);
-    if (written == map_sorts.end() || CanReadSort(written->second, read)) continue;
+    if (written == map_sorts.end() || IsNameOfSign(name) || CanReadSort(written->second, read))
+      continue;
     const std::string why =
         absl::StrCat("each value of its StoredMap \"", name, "\" was written as ",
                      SortText(written->second), ", and is ", SortText(read),
@@ -175,7 +177,7 @@ void KindDescription::Add(const KindRelease& release, WallTime now) {
   if (sort != release.sort) sort = ValueSort::kOwnCodec;
   for (const auto& [name, own] : release.maps) {
     ValueSort& known = map_sorts.try_emplace(name, own).first->second;
-    if (known != own) known = ValueSort::kOwnCodec;
+    if (known != own && !IsNameOfSign(name)) known = ValueSort::kOwnCodec;
   }
   Announce(release.json_form());
 }
@@ -198,6 +200,9 @@ void KindDescription::AddFirstLayout(uint32_t version, bool is_migrated, std::st
 Status KindDescription::RestateValue(const KindRelease& reader, const Schema* schema,
                                      uint32_t version, std::string& bytes) const {
   const bool is_migrated = reader.migrates && version < reader.schema_version;
+  if (const Status sign = CheckSignOfState(*this, reader, version, bytes);
+      !sign.ok() && !is_migrated)
+    return Reworded(sign, absl::StrCat("it ", sign.message()));
   if (schema != nullptr || is_migrated) AddFirstLayout(version, is_migrated, bytes);
   if (version < reader.schema_version) {
     if (reader.migrates) return Restate("", nullptr, bytes);

@@ -9,6 +9,8 @@
 #include <absl/strings/str_cat.h>
 
 #include "base/describe_exception.h"
+#include "codec/wire_sort.h"
+#include "description/stored_signs.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/system_access.h"
@@ -55,6 +57,12 @@ uintptr_t AddressOfEntry(const void* entry) { return reinterpret_cast<uintptr_t>
       pointers.push_back(word);
   }
   return pointers;
+}
+
+// The check of a release has no host, and compares the signs itself.
+Status CheckSignInMap(const RecordHost* host, const MapPart& map, std::string_view bytes) {
+  if (!DependsOnSign(bytes) || host == nullptr) return absl::OkStatus();
+  return CheckSignOfEntry(host->description(), host->release(), map.name(), bytes);
 }
 
 }  // namespace
@@ -129,6 +137,8 @@ Status MapPart::Load() {
   const StatusOr<std::vector<StoredRow>> rows = ReadAllRows();
   if (!rows.ok()) return rows.status();
   for (const StoredRow& row : *rows) {
+    if (const Status sign = CheckSignInMap(record().host(), *this, *row.data); !sign.ok())
+      return Reworded(BlameReceiver(sign), absl::StrCat(Describe(row.key), " ", sign.message()));
     const Status read = LoadEntry(row.key, *row.data);
     if (read.ok()) continue;
     return Reworded(BlameReceiver(read),
@@ -149,7 +159,9 @@ Status MapPart::Check(const ChangedEntry& entry) const {
   if (entry.value.has_value() && entry.value->size() > kStoredMapValueBytesMax) {
     return too_large("value", entry.value->size(), kStoredMapValueBytesMax);
   }
-  return absl::OkStatus();
+  if (!entry.value.has_value()) return absl::OkStatus();
+  const Status sign = CheckSignInMap(record().host(), *this, *entry.value);
+  return sign.ok() ? sign : CannotStore(Describe(entry.key), sign);
 }
 
 StatusOr<PartChange> MapPart::Collect(bool clears) {

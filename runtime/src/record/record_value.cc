@@ -1,5 +1,6 @@
 #include "record/record_value.h"
 
+#include <typeinfo>
 #include <utility>
 
 #include <absl/hash/hash.h>
@@ -9,6 +10,8 @@
 #include "base/describe_exception.h"
 #include "codec/own_layout.h"
 #include "codec/value_digest.h"
+#include "codec/wire_sort.h"
+#include "description/stored_signs.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/json_field.h"
 #include "quern/runtime/internal/json_writer.h"
@@ -36,6 +39,33 @@ ValueSort SortOfKind(SchemaKind kind) {
                                        : ValueSort::kOwnCodec;
 }
 
+template <typename... Ts>
+bool IsStateOfAny(const StateBase& state) {
+  return (... || (dynamic_cast<const State<Ts>*>(&state) != nullptr));
+}
+
+// A ValueType has no sign, so the classes of the members tell it. A narrow unsigned integer fits both signs.
+void NoteSigns(const TypedValue& typed, const std::vector<RecordPart*>& parts,
+               KindRelease& release) {
+  // Each TypedValue is a protected base of a StateBase, which only this cast can reach.
+  const auto& state = (const StateBase&)typed;  // NOLINT(google-readability-casting)
+  // NOLINTBEGIN(google-runtime-int): the types of fixed width leave out one of these
+  if (IsStateOfAny<signed char, short, int, long, long long>(state))
+    NoteSignOfState(release, /*is_signed=*/true);
+  if (IsStateOfAny<unsigned long, unsigned long long>(state))
+    NoteSignOfState(release, /*is_signed=*/false);
+  // NOLINTEND(google-runtime-int)
+  for (const RecordPart* part : parts) {
+    const auto* const map = dynamic_cast<const MapPart*>(part);
+    if (map == nullptr || map->value_kind() != SchemaKind::kInt64) continue;
+    // The mangled name of a StoredMap ends with the code of its values and "EE". Wide characters begin with D.
+    const std::string_view name = typeid(*map).name();
+    const char code = name[name.size() - 4] == 'D' ? 'D' : name[name.size() - 3];
+    const bool is_signed = std::string_view("asilx").find(code) != std::string_view::npos;
+    if (is_signed || code == 'm' || code == 'y') NoteSignOfMap(release, map->name(), is_signed);
+  }
+}
+
 }  // namespace
 
 KindRelease RecordValue::Describe(const GrainOptions& options) const {
@@ -52,6 +82,7 @@ KindRelease RecordValue::Describe(const GrainOptions& options) const {
     if (const auto* const map = dynamic_cast<const MapPart*>(part))
       release.maps[map->name().substr(kMapPartPrefix.size())] = SortOfKind(map->value_kind());
   }
+  NoteSigns(typed_, record_.parts().all(), release);
   if (!options.keep_events) return release;
   for (const HistoryEventType& event : record_.parts().events().types())
     release.events.emplace(event.name(), LayoutBytesOf(event.schema));
@@ -74,6 +105,7 @@ Status RecordValue::Check() const {
 Status RecordValue::Decode(const StoredValue& stored) {
   const RecordHost& host = *record_.host();
   const bool restates = stored.version < version_ || host.description().restates() ||
+                        DependsOnSign(stored.bytes) ||
                         (!stored.bytes.starts_with(kLayoutTag) && type().schema != nullptr);
   const bool has_senders = record_.image().part(kSendersPart).count != 0;
   if (!restates && !has_senders) return typed_.DecodeValue(stored.version, stored.bytes);
@@ -193,7 +225,12 @@ Status RecordValue::Collect(bool clears, Encoded& encoded) {
   const TypedValue::ValueView view = View();
   const uint64_t of_rows = DigestOfMarkRows(view.marks);
   const SenderRows::Hidden hidden(view.marks);
-  const Status written = typed_.EncodeValue(&encoded.stored.bytes);
+  Status written = typed_.EncodeValue(&encoded.stored.bytes);
+  if (DependsOnSign(encoded.stored.bytes)) {
+    const RecordHost& host = *record_.host();
+    written.Update(
+        CheckSignOfState(host.description(), host.release(), version_, encoded.stored.bytes));
+  }
   if (!written.ok()) return CannotStore("its state", written);
   if (is_watched_) digest_ = DigestOfBytes(encoded.stored.bytes) ^ of_rows;
   if (keeps_json_ && !clears) {

@@ -20,6 +20,7 @@ set(state_srcs
     src/description/description_place.cc
     src/description/json_paths.cc
     src/description/kind_description.cc
+    src/description/stored_signs.cc
     src/state/export_format.cc
     src/state/history_values.cc
     src/state/import_note.cc

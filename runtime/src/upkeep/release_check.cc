@@ -7,6 +7,7 @@
 #include <absl/strings/str_join.h>
 
 #include "codec/own_layout.h"
+#include "description/stored_signs.h"
 #include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/internal/json_field.h"
 #include "quern/runtime/internal/json_shape.h"
@@ -14,6 +15,7 @@
 #include "quern/runtime/internal/kind_upkeep.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/system.h"
 #include "record/record.h"
 #include "system/system_core.h"
 #include "upkeep/waiting_work.h"
@@ -109,6 +111,12 @@ Status ReleaseCheck::ReadParts(const RecordContent& record) const {
     if (part.has_rows)
       return absl::DataLossError("the rows of its part " + name + " cannot be read");
     has_maps = has_maps || name.starts_with(kMapPartPrefix);
+    for (const auto& [key, row] : part.recent) {
+      const Status sign =
+          row.data.has_value() ? CheckSignOfEntry(after_, release_, name, *row.data) : Status();
+      if (!sign.ok())
+        return Reworded(sign, absl::StrCat("an entry of its ", name, " ", sign.message()));
+    }
   }
   Status read = CheckOutboxMessages(record, outbox_types_, system_->core()->grain_kinds());
   if (read.ok() && has_maps) read = CheckStoredMaps(record, Record::Of(*kind_->type.make().grain));
