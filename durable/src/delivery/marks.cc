@@ -51,6 +51,22 @@ bool IsMarkOfWrongClock(uint64_t mark, uint64_t due) {
   return std::cmp_less_equal(due, latest.count()) && std::cmp_greater(mark, latest.count());
 }
 
+// Returns true if the caller's clock has not reached this due time.
+bool IsStillAhead(uint64_t due) {
+  System* const system = internal::SystemOfCaller();
+  return system != nullptr &&
+         std::cmp_greater(due, system->clock().WallNow().time_since_epoch().count());
+}
+
+// Returns true if the tick `mark` may come again after the mark of its schedule has gone back: its shard does not
+// know that it was applied, or `tick` is that of a wrong clock, so a late copy of it would pass.
+bool MayComeAgain(uint64_t mark, const ScheduleTick& tick) {
+  const auto due = static_cast<uint64_t>(tick.due.time_since_epoch().count());
+  const auto first_due = static_cast<uint64_t>(tick.first_due.time_since_epoch().count());
+  return mark > 0 && mark < due &&
+         ((first_due > 0 && first_due <= mark) || IsMarkOfWrongClock(due, mark));
+}
+
 Status CheckCallerIsNotStateless() {
   System* const system = internal::SystemOfCaller();
   const auto grain = system != nullptr ? internal::OwnActivation::Get() : std::nullopt;
@@ -113,15 +129,21 @@ Confirmation Marks::ApplyOwnStream(const delivery::Parcel& parcel,
 Status Marks::ApplyTick(const ScheduleTick& tick, const std::function<Status()>& handle) {
   const auto due = static_cast<uint64_t>(tick.due.time_since_epoch().count());
   uint64_t stream = delivery::StreamOfSchedule(tick.name, tick.was_parked ? due : 0);
-  if (Entry* const last = Find(stream);
-      last != nullptr && !last->applying && IsMarkOfWrongClock(last->mark, due)) {
-    last->mark = due - 1;
+  if (Entry* const last = Find(stream); last != nullptr && !last->applying && !tick.was_parked) {
+    // The last tick gets a mark of its own if that of the schedule will not always cover it.
+    const uint64_t mark = last->mark;
+    const bool is_wrong = IsMarkOfWrongClock(mark, due);
+    if (is_wrong) last->mark = due - 1;
+    if (is_wrong || MayComeAgain(mark, tick)) {
+      const Life life = is_wrong ? Life::kOpen : Life::kClosed;
+      Touch(delivery::StreamOfSchedule(tick.name, mark), life).mark = mark;
+    }
   }
-  if (tick.was_set_late.value_or(false)) {
-    const uint64_t own = delivery::StreamOfSchedule(tick.name, due);
-    const Entry* const of_name = Find(stream);
-    if (Find(own) != nullptr || (of_name != nullptr && of_name->mark > due)) stream = own;
-  }
+  const uint64_t own = delivery::StreamOfSchedule(tick.name, due);
+  const Entry* const of_name = Find(stream);
+  const bool is_late =
+      tick.was_set_late.value_or(false) && of_name != nullptr && of_name->mark > due;
+  if (is_late || Find(own) != nullptr) stream = own;
   const delivery::Parcel parcel{stream, due, {std::string()}};
   if (tick.settled.has_value()) {
     for (Entry& entry : table_.entries) {
@@ -129,6 +151,7 @@ Status Marks::ApplyTick(const ScheduleTick& tick, const std::function<Status()>&
       const auto ends_it = [&](const schedule::TickId& settled) {
         return settled.stream == entry.stream && settled.due >= entry.mark;
       };
+      if (entry.mark > due && IsStillAhead(entry.mark)) continue;
       if (tick.settled->all_others || std::ranges::any_of(tick.settled->ticks, ends_it)) {
         entry.life = Life::kClosed;
       }
@@ -139,9 +162,11 @@ Status Marks::ApplyTick(const ScheduleTick& tick, const std::function<Status()>&
     Touch(parcel.stream, Life::kOpen).life = Life::kOpen;
     Trim(producers_max_);
   }
+  const uint64_t before = Touch(parcel.stream).mark;
   Status handled;
   const Confirmation confirmation =
       ApplyMessages(parcel, [&](std::string_view) { return handled = handle(); });
+  if (!handled.ok()) Touch(parcel.stream).mark = before;  // a mark is always that of a tick
   if (confirmation.refusal_code == 0 || !handled.ok()) return handled;
   return absl::UnavailableError("the receiver still handles an earlier tick of this schedule");
 }

@@ -52,6 +52,12 @@ struct OwedTicks {
   bool was_set_late = false;
 };
 
+// Due times that a schedule has passed, from one confirmed tick to another.
+struct TickRun {
+  int64_t first = 0;
+  int64_t last = 0;
+};
+
 struct Entry {
   ScheduleId id = {};
   Definition definition = {};
@@ -64,6 +70,7 @@ struct Entry {
   std::optional<int64_t> refused_since = {};  // when the time until the parking of its tick began
   std::optional<int64_t> rewound_from = {};   // as in Slot
   std::optional<uint64_t> call = {};          // as in SetRequest
+  std::vector<TickRun> passed = {};           // as in Slot
 };
 
 // The times of a ScheduleTick that is being handled.

@@ -1,11 +1,18 @@
 #include "schedule/slot.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "delivery/retry.h"
 
 namespace quern::schedule {
+namespace {
+
+// Each long gap between two ticks begins a run. Beyond so many, the two closest ones are joined.
+constexpr size_t kTickRunsMax = 8;
+
+}  // namespace
 
 void Slot::Restore(Entry entry) {
   definition = std::move(entry.definition);
@@ -14,6 +21,8 @@ void Slot::Restore(Entry entry) {
   call = entry.call;
   was_set_late = entry.was_set_late.value_or(false);
   owed = std::move(entry.owed);
+  passed = std::move(entry.passed);
+  std::erase_if(passed, [](const TickRun& run) { return run.first <= 0 || run.last < run.first; });
   std::erase_if(owed, [](const OwedTicks& run) { return run.first <= 0 || run.until < run.first; });
   if (entry.parks.has_value()) {
     sent = WallTimeOf(*entry.parks);
@@ -27,6 +36,7 @@ Entry Slot::ToEntry(const ScheduleId& id) const {
   Entry entry{id, definition, Nanoseconds(next), paused};
   if (!blame.to_park.ok()) entry.parks = Nanoseconds(sent);
   entry.owed = owed;
+  entry.passed = passed;
   entry.call = call;
   if (was_set_late) entry.was_set_late = true;
   if (blame.since != kNoTick) entry.refused_since = Nanoseconds(blame.since);
@@ -36,18 +46,58 @@ Entry Slot::ToEntry(const ScheduleId& id) const {
 
 WallTime Slot::DueAt(WallTime now) const {
   if (is_replaced()) return WallTimeOf(owed.front().until);
-  if (!owed.empty() || definition.missed == MissedTicks::kDeliverAll) return oldest();
-  return rule->Latest(next, now);
+  if (!owed.empty()) return oldest();
+  // A delay that has begun anew may have had its tick, without a confirmation.
+  if (!rule->repeats()) return rewound_from == kNoTick ? next : rule->After(rewound_from);
+  if (definition.missed == MissedTicks::kDeliverAll) return next;
+  WallTime latest = rule->Latest(next, now);
+  for (auto run = passed.rbegin(); run != passed.rend(); ++run) {
+    const WallTime first = WallTimeOf(run->first);
+    if (next < first && first <= latest && latest <= WallTimeOf(run->last))
+      latest = rule->Latest(next, first - Duration(1));
+  }
+  return latest;
 }
 
 void Slot::PassSent() {
+  if (!is_replaced() && rule->repeats()) NotePassed(sent);
   if (owed.empty()) {
-    next = rule->FirstAfter(next, sent);
+    next = SkipPassed(rule->FirstAfter(next, sent));
     return;
   }
   OwedTicks& run = owed.front();
-  if (!is_replaced()) run.first = Nanoseconds(rule->FirstAfter(oldest(), sent));
+  if (!is_replaced()) run.first = Nanoseconds(SkipPassed(rule->FirstAfter(oldest(), sent)));
   if (is_replaced() || run.first > run.until) owed.erase(owed.begin());
+}
+
+WallTime Slot::SkipPassed(WallTime tick) const {
+  for (const TickRun& run : passed) {
+    if (tick >= WallTimeOf(run.first)) tick = rule->FirstAfter(tick, WallTimeOf(run.last));
+  }
+  return tick;
+}
+
+// A gap that is shorter than any step that Rewind() follows belongs to its run.
+void Slot::NotePassed(WallTime tick) {
+  const int64_t due = Nanoseconds(tick);
+  const auto run = std::ranges::upper_bound(passed, due, {}, &TickRun::first);
+  if (run != passed.begin()) {
+    int64_t& last = std::prev(run)->last;
+    if (tick <= WallTimeAfter(rule->After(WallTimeOf(last)), kScheduleStepBackMin)) {
+      last = std::max(last, due);
+      return;
+    }
+  }
+  passed.insert(run, {due, due});
+  if (passed.size() <= kTickRunsMax) return;
+  // The ticks of a gap that lies ahead are still to be sent.
+  const auto cost = [&](size_t i) {
+    return std::pair(passed[i].first > due, passed[i].first - passed[i - 1].last);
+  };
+  size_t later = 1;
+  for (size_t i = 2; i < passed.size(); ++i) later = cost(i) < cost(later) ? i : later;
+  passed[later - 1].last = passed[later].last;
+  passed.erase(passed.begin() + static_cast<ptrdiff_t>(later));
 }
 
 void Slot::KeepDueTicks(WallTime now) {
@@ -58,12 +108,16 @@ void Slot::KeepDueTicks(WallTime now) {
 }
 
 bool Slot::Rewind(WallTime now) {
-  if (!rule.ok() || paused || next <= now || next == kNoTick) return false;
-  const WallTime before = std::exchange(next, rule->Nearest(next));
-  if (const auto passed = rule->PassedEarly(next, now)) {
-    next = passed->first;
-    rewound_from = passed->last;
+  if (!rule.ok() || paused || next == kNoTick) return false;
+  const WallTime before = next;
+  if (next > now) next = rule->Nearest(next);
+  const auto early = next > now ? rule->PassedEarly(next, now) : std::nullopt;
+  if (early.has_value() && SkipPassed(early->first) < next) {
+    next = early->first;
+    // The first beginning of a delay identifies its tick.
+    if (rule->repeats() || rewound_from == kNoTick) rewound_from = early->last;
   }
+  next = SkipPassed(next);
   return next != before;
 }
 

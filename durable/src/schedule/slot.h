@@ -41,8 +41,8 @@ struct Slot {
   // Sets the ticks that are due aside, if the end of a pause must not skip them.
   void KeepDueTicks(WallTime now);
 
-  // Corrects `next` if a clock that was far ahead, or other rules of its time zone, have calculated it.
-  // Returns true if it has changed.
+  // Corrects `next` if a clock that was far ahead, or other rules of its time zone, have calculated it, and
+  // moves it out of `passed`. Returns true if it has changed.
   bool Rewind(WallTime now);
   // Takes that back if the clock has returned, because it was wrong when it went back. Returns likewise.
   bool UndoRewind(WallTime now);
@@ -68,6 +68,13 @@ struct Slot {
   Status last_error = {};
   Blame blame = {};
   std::vector<OwedTicks> owed = {};
+  // The runs of a repeating schedule, in order. No step of the clock sends one of their ticks again.
+  std::vector<TickRun> passed = {};
+
+ private:
+  // Returns the first tick from `tick` on that is in no run.
+  WallTime SkipPassed(WallTime tick) const;
+  void NotePassed(WallTime tick);
 };
 
 }  // namespace quern::schedule

@@ -1,5 +1,7 @@
 // Schedules, marks and outboxes while the wall clock is wrong, and after its correction.
 
+#include <set>
+
 #include "schedule/recurrence.h"
 #include "with_rows.h"
 
@@ -13,12 +15,34 @@ using ::testing::SizeIs;
 
 constexpr Duration kYear = 24h * 365;
 
+// Sets its own reminder.
+struct Snooze {
+  schedule::Timing timing;
+};
+struct SnoozerApi : Protocol<void(Snooze), void(ScheduleTick), Dues(GetDues)> {
+  static constexpr std::string_view kKind = "snoozer";
+};
+struct Snoozer : Grain<SnoozerApi> {
+  Status On(const Snooze& snooze) {
+    const Status set = SetSchedule(Self(), "x", When(snooze.timing));
+    return set.ok() ? data.Save() : set;
+  }
+  Status On(const ScheduleTick& tick) {
+    Status applied = tick.ApplyOnce(data->marks, [&] { data->dues["x"].push_back(tick.due); });
+    return applied.ok() ? data.Save() : applied;
+  }
+  Dues On(const GetDues&) { return data->dues; }
+
+  State<DiaryData> data{this};
+};
+
 class ClockStepsTest : public WithRows {
  protected:
   ClockStepsTest() { StartOnANewStore(); }
 
   void Host() override {
     ASSERT_THAT(system_->Host<Diary>(), IsOk());
+    ASSERT_THAT(system_->Host<Snoozer>(), IsOk());
     ASSERT_THAT(system_->Host<Till>(), IsOk());
     if (hosts_books_) {
       ASSERT_THAT(system_->Host<Book>(), IsOk());
@@ -130,7 +154,7 @@ TEST_F(ClockStepsTest, AReminderIsAppliedAfterOneOfItsNameFromAClockThatWasAhead
   }
 }
 
-TEST_F(ClockStepsTest, FixedTimesThatDeliverAllContinueAfterTheClockWasFarAhead) {
+TEST_F(ClockStepsTest, FixedTimesThatDeliverAllContinueAfterTheTicksThatCameEarly) {
   for (const When& when : {When::Cron("0 0 3 * * *"), When::Every(24h, kStart + 3h)}) {
     for (const bool restarts : {false, true}) {
       StartOnANewStore();
@@ -140,11 +164,84 @@ TEST_F(ClockStepsTest, FixedTimesThatDeliverAllContinueAfterTheClockWasFarAhead)
 
       restarts ? Start(kStart + 7s) : Step(-30 * 24h);
       Skip(28h);
+      Step(30 * 24h);
 
       const std::vector<WallTime> all = Applied();
-      EXPECT_THAT(std::vector(all.begin() + 30, all.end()), ElementsAre(kStart + 3h, kStart + 27h));
+      EXPECT_THAT(std::vector(all.begin() + 30, all.end()),
+                  ElementsAre(kStart + 30 * 24h + 3h, kStart + 31 * 24h + 3h));
     }
   }
+}
+
+TEST_F(ClockStepsTest, TicksThatCameEarlyAreLeftOutAtTheirRightTime) {
+  for (const When& when : {When::Every(2s), When::Every(2s, kStart), When::Cron("*/2 * * * * *")}) {
+    for (const bool restarts : {false, true}) {
+      StartOnANewStore();
+      Set(when);
+      Step(10min);
+      system_->RunFor(13s);
+
+      restarts ? Start(kStart + 20s) : SetWall(Now() - 10min);
+      system_->RunFor(11min);
+
+      const std::vector<WallTime> all = Applied();
+      EXPECT_THAT(std::set(all.begin(), all.end()), SizeIs(all.size())) << when.ToString();
+      EXPECT_GE(all.size(), 325);
+      EXPECT_GE(all.back(), Now() - 2s);
+    }
+  }
+}
+
+TEST_F(ClockStepsTest, AClockThatStaysBehindRepeatsNoJob) {
+  Set(When::Cron("0 0 3 * * *"));
+  Skip(52h);
+
+  Step(-50h);
+  Skip(74h);
+
+  EXPECT_THAT(Applied(), ElementsAre(kStart + 3h, kStart + 27h, kStart + 51h, kStart + 75h));
+}
+
+TEST_F(ClockStepsTest, AnEarlyTickIsAppliedOnceIfItsConfirmationIsLost) {
+  Set(When::Cron("0 0 3 * * *"));
+  store_->away = "quern.schedules.page";
+  Step(52h);
+  ASSERT_THAT(Applied(), ElementsAre(kStart + 51h));
+
+  Start(kStart + 7s);
+  Skip(76h);
+
+  EXPECT_THAT(Applied(), ElementsAre(kStart + 51h, kStart + 3h, kStart + 27h, kStart + 75h));
+}
+
+TEST_F(ClockStepsTest, AReminderThatBeginsAnewIsAppliedOnceIfItsConfirmationIsLost) {
+  Step(kYear);
+  ASSERT_THAT(system_->Grain<SnoozerApi>("s").Ask(Snooze{When::After(1min).timing()}), IsOk());
+  store_->away = "quern.schedules.page";
+  system_->RunFor(61s);
+
+  Start(kStart + 2min);
+  system_->RunFor(3min);
+
+  EXPECT_THAT(system_->Grain<SnoozerApi>("s").Ask(GetDues{}).value()["x"], SizeIs(1));
+  EXPECT_THAT(ListSchedules(system_->Grain<SnoozerApi>("s")).value(), IsEmpty());
+}
+
+TEST_F(ClockStepsTest, AReminderThatCameEarlyIsNotAppliedWhenItIsSetAgain) {
+  const Ref<SnoozerApi> snoozer = system_->Grain<SnoozerApi>("s");
+  const auto ring_at = [&](WallTime time) {
+    ASSERT_THAT(snoozer.Ask(Snooze{When::At(time).timing()}), IsOk());
+  };
+  ring_at(kStart + 2h);
+  Step(3h);
+  Step(-3h);
+
+  ring_at(kStart + 1h);
+  Step(1h);
+  ring_at(kStart + 2h);
+  Step(1h);
+
+  EXPECT_THAT(snoozer.Ask(GetDues{}).value()["x"], ElementsAre(kStart + 2h, kStart + 1h));
 }
 
 TEST_F(ClockStepsTest, SchedulesOfColdPagesContinue) {
