@@ -188,7 +188,6 @@ class NodeImpl : public Node {
       const StatusOr<std::string> home = HomeByRule(rule, grain);
       return !home.ok() || !home->empty();
     });
-    if (!slot.enabled() && options_.home == nullptr) return;
     schedules_ = std::make_shared<SchedulePort>(slot, *finder_, homes_->context());
     homes_->table().Observe([this](const HomeInfo*, const HomeInfo&) { schedules_->Update(); });
   }

@@ -29,6 +29,13 @@ bool HostsShardsWithoutRelays(const std::vector<std::string>& kinds) {
          std::ranges::count(kinds, quern::internal::RepeatReminderApi::kKind) > 0;
 }
 
+support::PeerState PeerStateOf(const DatacenterInfo& info) {
+  using enum support::PeerState;
+  if (HostsShardsWithoutRelays(info.kinds)) return kOlder;
+  if (HostsRelays(info.kinds)) return info.drained ? kDrains : kRuns;
+  return info.has_hosted_schedules ? kLacksHosts : kWithoutShards;
+}
+
 Status HomeLacksHosts(const GrainId& receiver, const std::string& home) {
   return absl::FailedPreconditionError("the schedules of " + receiver.ToString() + " belong to " +
                                        home + ": add quern::SchedulesKind() to a node there");
@@ -60,8 +67,9 @@ void SchedulePort::Update() {
   with_shards_.clear();
   for (const DatacenterInfo& info : all) {
     if (begun_ && HasShards(info)) with_shards_.insert(info.id);
-    if (info.id != context_.datacenter) others_[info.id] = info;
+    (info.id == context_.datacenter ? own_ : others_[info.id]) = info;
   }
+  UpdatePlaces();
   if (closed_ || std::ranges::count(all, context_.datacenter, &DatacenterInfo::id) == 0) return;
   slot_.Set(shared_from_this());
 }
@@ -73,6 +81,24 @@ void SchedulePort::OnView(const cluster::ViewInfo& view) {
   own_kinds_.clear();
   for (const cluster::MemberInfo& member : view.members)
     own_kinds_.insert(member.kinds.begin(), member.kinds.end());
+  UpdatePlaces();
+}
+
+void SchedulePort::UpdatePlaces() {
+  support::SchedulePlaces places{.own = context_.datacenter,
+                                 .has_older_shards = has_older_shards_,
+                                 .awaits_homes = slot_.enabled() && !begun_,
+                                 .homes = {with_shards_.begin(), with_shards_.end()}};
+  for (const auto& [name, info] : others_) {
+    const bool runs = !info.stale && info.state != DatacenterState::kInactive;
+    if (info.drained && !runs) continue;
+    const support::PeerState state = places.peers[name] = PeerStateOf(info);
+    const bool can_inherit =
+        runs && state == support::PeerState::kRuns && info.store_region == own_.store_region;
+    if (own_.drained && can_inherit && places.heir.empty() && !has_older_shards_)
+      places.heir = name;
+  }
+  places_ = std::make_shared<const support::SchedulePlaces>(std::move(places));
 }
 
 void SchedulePort::Close() {
@@ -157,13 +183,30 @@ bool SchedulePort::IsHostedInOtherHome(const GrainId& receiver) const {
 
 std::string SchedulePort::PossibleGlobalHomeOf(const GrainId& receiver) const {
   const absl::ReaderMutexLock lock(&mutex_);
-  const auto hosts = [&receiver](const auto& other) {
-    return std::ranges::count(other.second.kinds, receiver.kind) > 0;
-  };
-  if (closed_ || own_kinds_.contains(receiver.kind) || std::ranges::any_of(others_, hosts))
-    return "";
+  if (closed_ || IsHosted(receiver.kind)) return "";
   std::string home = finder_.FixedHomeOf(receiver);
   return with_shards_.contains(home) ? home : "";
+}
+
+bool SchedulePort::IsHosted(const std::string& kind) const {
+  return own_kinds_.contains(kind) || std::ranges::any_of(others_, [&kind](const auto& other) {
+           return std::ranges::count(other.second.kinds, kind) > 0;
+         });
+}
+
+std::shared_ptr<const support::SchedulePlaces> SchedulePort::Places() const {
+  const absl::ReaderMutexLock lock(&mutex_);
+  return places_;
+}
+
+support::Belonging SchedulePort::BelongingOf(const GrainId& receiver) const {
+  using enum support::Belonging;
+  const absl::ReaderMutexLock lock(&mutex_);
+  if (closed_) return kStray;  // OtherHomeOf() then refuses
+  if (!IsHosted(receiver.kind)) return kUnknown;
+  const Way way = finder_.WayOf(receiver);
+  if (way == Way::kCallers) return kLocal;
+  return way == Way::kFixed && finder_.FixedHomeOf(receiver) == own_.id ? kFixedHere : kStray;
 }
 
 }  // namespace quern::datacenter

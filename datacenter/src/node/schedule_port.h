@@ -1,5 +1,5 @@
 // Tells the shards of schedules on this node which home holds the schedules of a grain. The methods of
-// the two interfaces are thread-safe; the others are executor only.
+// the three interfaces are thread-safe; the others are executor only.
 
 #ifndef QUERN_DATACENTER_SRC_NODE_SCHEDULE_PORT_H_
 #define QUERN_DATACENTER_SRC_NODE_SCHEDULE_PORT_H_
@@ -17,12 +17,14 @@
 #include "home/home_context.h"
 #include "quern/runtime/internal/schedule_homes.h"
 #include "quern/support/fixed_homes.h"
+#include "quern/support/schedule_peers.h"
 #include "router/home_finder.h"
 
 namespace quern::datacenter {
 
 class SchedulePort final : public quern::internal::ScheduleHomes,
                            public support::FixedHomes,
+                           public support::SchedulePeers,
                            public std::enable_shared_from_this<SchedulePort> {
  public:
   // The references must be valid until Close().
@@ -47,7 +49,13 @@ class SchedulePort final : public quern::internal::ScheduleHomes,
   bool IsHostedInOtherHome(const GrainId& receiver) const override;
   std::string PossibleGlobalHomeOf(const GrainId& receiver) const override;
 
+  // SchedulePeers
+  std::shared_ptr<const support::SchedulePlaces> Places() const override;
+  support::Belonging BelongingOf(const GrainId& receiver) const override;
+
  private:
+  void UpdatePlaces() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool IsHosted(const std::string& kind) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   void Search(const GrainId& receiver, HomeFinder::IfUnclaimed if_unclaimed, Time deadline,
               const Found& found);
   bool IsOnlyHost() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
@@ -66,6 +74,8 @@ class SchedulePort final : public quern::internal::ScheduleHomes,
   std::set<std::string> with_shards_ ABSL_GUARDED_BY(mutex_);  // homes that may hold schedules
   std::set<std::string> own_kinds_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, DatacenterInfo> others_ ABSL_GUARDED_BY(mutex_);
+  DatacenterInfo own_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<const support::SchedulePlaces> places_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quern::datacenter

@@ -3,6 +3,7 @@ list(
   APPEND
   hdrs
   include/quern/schedules.h
+  include/quern/channel/schedule/internal/in_datacenter.h
   include/quern/channel/schedule/internal/wake_ups.h
   include/quern/channel/schedule/limits.h
   include/quern/channel/schedule/metric_names.h
@@ -17,6 +18,7 @@ list(
   src/schedule/forwarder.cc
   src/schedule/hosting.cc
   src/schedule/import_reader.cc
+  src/schedule/lookout.cc
   src/schedule/own_stores.cc
   src/schedule/page_store.cc
   src/schedule/pager.cc

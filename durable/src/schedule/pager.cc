@@ -97,7 +97,9 @@ Status Pager::UnloadIdle() {
     }
     const std::optional<Page> page = table_.IdlePage(number, until);
     if (page.has_value() && std::ranges::none_of(page->entries, concerns)) {
-      idle.emplace(number, SummaryOf(*page)).first->second.made = Nanoseconds(clock_.WallNow());
+      PageSummary& summary = idle.emplace(number, SummaryOf(*page)).first->second;
+      summary.made = Nanoseconds(clock_.WallNow());
+      if (forwarder_ != nullptr) forwarder_->ShowStrays(*page, summary);
       latest_sent = page->latest_sent;
     } else {
       stays_[number] = TimeAfter(now, kSchedulePageStay);

@@ -71,6 +71,7 @@ struct Entry {
   std::optional<int64_t> rewound_from = {};   // as in Slot
   std::optional<uint64_t> call = {};          // as in SetRequest
   std::vector<TickRun> passed = {};           // as in Slot
+  std::optional<int64_t> set_at = {};         // likewise
 };
 
 // The times of a ScheduleTick that is being handled.
@@ -79,9 +80,24 @@ struct RunningTick {
   int64_t due = 0;
 };
 
+// The ordinary shards of a datacenter, or those of the home that has its name.
+struct PlaceId {
+  std::string name = {};
+  bool is_home = false;
+
+  auto operator<=>(const PlaceId&) const = default;
+};
+
+// The kinds in the last report of another place (lookout.h).
+struct PlaceNote {
+  PlaceId place = {};
+  std::vector<std::string> kinds = {};
+};
+
 struct Page {
   std::vector<Entry> entries = {};
-  int64_t latest_sent = 0;  // the due time of the shard's latest tick
+  int64_t latest_sent = 0;            // the due time of the shard's latest tick
+  std::vector<PlaceNote> notes = {};  // only in the first page
 };
 
 // All that a shard knows of a page that is not in memory. It is a row of the shard's first page.

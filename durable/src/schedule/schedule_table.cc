@@ -38,6 +38,7 @@ Status ScheduleTable::Load(uint32_t number, Page page, WallTime now) {
   if (number >= pages_.size()) pages_.resize(number + 1);
   QUERN_DCHECK(pages_[number].empty());
   cold_.Remove(number);
+  if (number == 0) notes_ = std::move(page.notes);
   pages_with_room_.insert(number);
   NoteLatestSent(page, now);
   for (Entry& entry : page.entries) {
@@ -109,6 +110,12 @@ Status ScheduleTable::Adopt(Page page, WallTime now) {
   }
   NoteLatestSent(page, now);
   for (Entry& entry : page.entries) {
+    if (const auto twin = slots_.find(entry.id); twin != slots_.end() &&
+                                                 entry.set_at > twin->second.set_at &&
+                                                 entry.definition != twin->second.definition) {
+      entry.paused |= twin->second.paused;
+      Erase(twin);
+    }
     const auto [place, is_new] = slots_.try_emplace(entry.id);
     if (!is_new && !entry.id.is_wake_up()) continue;
     // As in Set(), the answer to a wake-up that is under way must not end the entry.
@@ -196,6 +203,41 @@ Status ScheduleTable::SetPaused(const ScheduleId& id, bool paused, WallTime now)
   return absl::OkStatus();
 }
 
+void ScheduleTable::NoteSetTime(const ScheduleId& id, WallTime now) {
+  const auto place = slots_.find(id);
+  if (place == slots_.end()) return;
+  place->second.set_at = Nanoseconds(now);
+  changed_pages_.insert(place->second.page);
+}
+
+bool ScheduleTable::Holds(const GrainId& receiver) const {
+  const auto first = slots_.upper_bound({receiver.kind, receiver.key});
+  return first != slots_.end() && first->first.receiver() == receiver;
+}
+
+std::vector<std::string> ScheduleTable::Kinds() const {
+  std::set<std::string> kinds;
+  for (auto it = slots_.begin(); it != slots_.end();
+       it = slots_.lower_bound({it->first.kind + '\0'}))
+    kinds.insert(it->first.kind);
+  for (const auto& [number, summary] : cold_.summaries()) {
+    for (const ScheduleId& id : summary.kinds) kinds.insert(id.kind);
+  }
+  return {kinds.begin(), kinds.end()};
+}
+
+const std::vector<std::string>* ScheduleTable::KindsAt(const PlaceId& place) const {
+  const auto note = std::ranges::find(notes_, place, &PlaceNote::place);
+  return note == notes_.end() ? nullptr : &note->kinds;
+}
+
+void ScheduleTable::SetKindsAt(const PlaceId& place, std::vector<std::string> kinds) {
+  if (KindsAt(place) != nullptr && *KindsAt(place) == kinds) return;
+  std::erase_if(notes_, [&place](const PlaceNote& note) { return note.place == place; });
+  notes_.push_back({place, std::move(kinds)});
+  changed_pages_.insert(pages_.empty() ? PageWithRoom() : 0);
+}
+
 std::vector<ScheduleTable::Row> ScheduleTable::List(const ScheduleId& after, bool same_receiver,
                                                     size_t limit) const {
   std::vector<Row> rows;
@@ -237,6 +279,7 @@ std::map<uint32_t, Page> ScheduleTable::TakeChanges() {
   for (const uint32_t number : std::exchange(changed_pages_, {})) {
     Page& page = changes[number];
     page.latest_sent = Nanoseconds(latest_sent_);
+    if (number == 0) page.notes = notes_;
     for (const Place place : pages_[number]) page.entries.push_back(EntryOf(*place));
   }
   return changes;
@@ -362,7 +405,7 @@ std::optional<ScheduleTable::Row> ScheduleTable::FirstStalled() const {
 uint32_t ScheduleTable::pages_in_use() const {
   uint32_t count = page_count();
   while (count > 0 && pages_[count - 1].empty() && !cold_.contains(count - 1)) --count;
-  return count;
+  return std::max<uint32_t>(count, notes_.empty() ? 0 : 1);
 }
 
 void ScheduleTable::Restore(Place place, Entry entry, uint32_t page) {

@@ -80,13 +80,23 @@ class ScheduleTable {
              std::optional<uint64_t> call = std::nullopt);
   void Cancel(const ScheduleId& id);
   Status SetPaused(const ScheduleId& id, bool paused, WallTime now);
+  // Lets a schedule that has just been set prevail over another one of its name in Adopt().
+  void NoteSetTime(const ScheduleId& id, WallTime now);
+
+  // Returns true if the receiver has a schedule other than its wake-up entry.
+  bool Holds(const GrainId& receiver) const;
+  // Returns the kinds of all receivers, also those of cold pages.
+  std::vector<std::string> Kinds() const;
+  // Return and replace the kinds that another place has reported; null if it never has.
+  const std::vector<std::string>* KindsAt(const PlaceId& place) const;
+  void SetKindsAt(const PlaceId& place, std::vector<std::string> kinds);
 
   // Returns as many schedules of the receiver as a page holds, with its wake-up entry.
   Page PageOf(const GrainId& receiver) const;
   std::optional<GrainId> ReceiverAfter(const GrainId& receiver) const;
 
-  // Adds schedules of another table, with their due times and pauses. One that exists here stays.
-  // After an error none is added.
+  // Adds schedules of another table, with their due times and pauses. One that exists here stays, unless
+  // the other is known to have replaced it. After an error none is added.
   //   INVALID_ARGUMENT    The page is malformed.
   //   RESOURCE_EXHAUSTED  They may not fit.
   Status Adopt(Page page, WallTime now);
@@ -116,7 +126,7 @@ class ScheduleTable {
   std::optional<Row> FirstStalled() const;
   // Returns the number of schedules that have reached kFailuresBeforeWarning, and are not paused.
   size_t failing() const { return failing_.size(); }
-  // Returns the number of the last page with a schedule, plus one.
+  // Returns the number of the last page with a schedule or a note, plus one.
   uint32_t pages_in_use() const;
 
  private:
@@ -160,6 +170,7 @@ class ScheduleTable {
   delivery::WallOffset wall_;  // at the last call of Next()
   DueQueue queue_;
   SettledTicks settled_;
+  std::vector<PlaceNote> notes_;      // they are stored in the first page
   std::deque<uint64_t> ended_calls_;  // of the latest delays that have had their tick
 };
 

@@ -170,7 +170,8 @@ constexpr AskOptions kWithinASave{.reentrancy = Reentrancy::kStash, .uninterrupt
 Status SendReminder(System& system, const GrainId& grain, const internal::ReminderChange& change) {
   const Ref<ShardApi> shard = ShardAt(system, ShardNumberOf(grain));
   if (change.cancels) {
-    return Explained(shard.Ask(CancelRequest{{grain.kind, grain.key, change.name}}, kWithinASave));
+    const CancelRequest request{{grain.kind, grain.key, change.name}, /*is_reminder=*/true};
+    return Explained(shard.Ask(request, kWithinASave));
   }
   const StatusOr<SetRequest> request = RequestOf(grain, change);
   return request.ok() ? SendSet(shard, *request, kWithinASave) : request.status();

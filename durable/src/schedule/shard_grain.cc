@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "delivery/retry.h"
+#include "quern/channel/schedule/internal/in_datacenter.h"
 #include "quern/runtime/fiber_group.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/header_scope.h"
-#include "quern/runtime/internal/foreign_stores.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/state.h"
 #include "schedule/answer_box.h"
@@ -45,12 +45,17 @@ struct Answer {
   StatusOr<bool> result = false;
 };
 
-bool MayHaveFixedHomes(System& system) {
-  return system.Service<internal::ForeignStores>().has_home_rule();
-}
+bool IsInDatacenter(System& system) { return system.Service<InDatacenter>().is_set; }
 
 const ScheduleId& SubjectOf(const ListRequest& request) { return request.after; }
 const ScheduleId& SubjectOf(const auto& change) { return change.id; }
+
+// A node must be able to set its schedules at its start, and a grain to change its reminders, in a rolling upgrade.
+using Care = Forwarder::Care;
+Care CareOf(const SetRequest& set) { return set.id.is_wake_up() ? Care::kNone : Care::kReachable; }
+Care CareOf(const CancelRequest& one) { return one.is_reminder ? Care::kReachable : Care::kAll; }
+Care CareOf(const PauseRequest&) { return Care::kAll; }
+Care CareOf(const ListRequest&) { return Care::kReachable; }
 
 Listing ListingOf(std::vector<ScheduleTable::Row> rows) {
   Listing listing;
@@ -113,7 +118,7 @@ class ShardGrain : public Grain<ShardApi> {
 
   void On(const internal::RepeatReminder& repeated, Deferred<void> reply) {
     const auto& [kind, key, change] = repeated;
-    if (change.cancels) return On(CancelRequest{{kind, key, change.name}}, std::move(reply));
+    if (change.cancels) return On(CancelRequest{{kind, key, change.name}, true}, std::move(reply));
     const StatusOr<SetRequest> request = RequestOf({kind, key}, change);
     if (request.ok()) return On(*request, std::move(reply));
     reply.Answer(request.status());
@@ -135,12 +140,20 @@ class ShardGrain : public Grain<ShardApi> {
   void On(const AdoptRequest& request, Deferred<void> reply) {
     PageNumbers pages;
     for (const Entry& entry : request.page.entries) {
+      if (forwarder_.has_value() && forwarder_->HandsOver(entry.id.receiver()))
+        return AnswerWhenStored(absl::UnavailableError("they are moving"), std::move(reply));
+      if (forwarder_.has_value()) forwarder_->NoteAdded(entry.id.receiver());
       for (const uint32_t page : table_.cold().With(entry.id)) pages.push_back(page);
     }
     Status status = pager_.Load(std::move(pages));
     if (status.ok()) status = pager_.MakeRoom(request.page.entries.size());
     if (status.ok()) status = table_.Adopt(request.page, Now().wall);
     AnswerWhenStored(status, std::move(reply));
+  }
+
+  void On(const LookRequest& request, Deferred<Looked> reply) {
+    RouteWhenLoaded(table_.cold().WithReceiver(request.receiver.receiver()), request,
+                    std::move(reply));
   }
 
   void On(const Poll&) {
@@ -157,7 +170,7 @@ class ShardGrain : public Grain<ShardApi> {
     if (EndsForAnImport()) return;
     if (forwarder_.has_value()) {
       forwarder_->Advance();
-      if (forwarder_->Sweep(Now().steady)) PollBy(Now().steady);
+      PollBy(forwarder_->Sweep(Now().steady));
     }
     while (auto delivery = table_.Next(Now())) Send(*std::move(delivery));
     if (poller_.has_value()) PollBy(poller_->Advance());
@@ -191,7 +204,7 @@ class ShardGrain : public Grain<ShardApi> {
           "it was placed outside of its home; a final upgrade allows no node of an older version");
     }
     const auto& slot = self_.system().Service<internal::ScheduleHomesSlot>();
-    if (!slot.enabled() && !MayHaveFixedHomes(self_.system())) return absl::OkStatus();
+    if (!slot.enabled() && !IsInDatacenter(self_.system())) return absl::OkStatus();
     const Time deadline = TimeAfter(Now().steady, kHomesPatience);
     do {
       if (auto homes = slot.Get()) {
@@ -236,7 +249,7 @@ class ShardGrain : public Grain<ShardApi> {
   void Route(const Request& request, Deferred<Reply> reply) {
     const ScheduleId& id = SubjectOf(request);
     if (!forwarder_.has_value() || !CheckId(id).ok() ||
-        !forwarder_->MayBeElsewhere(id.receiver())) {
+        !forwarder_->MayBeElsewhere(id.receiver(), CareOf(request))) {
       return Serve(request, std::move(reply));
     }
     auto then = [this, request,
@@ -250,13 +263,27 @@ class ShardGrain : public Grain<ShardApi> {
       }
     };
     forwarder_->FindHome(id.receiver(), /*may_claim=*/!std::is_same_v<Request, ListRequest>,
-                         std::move(then));
+                         CareOf(request), std::move(then));
+  }
+
+  void Route(const LookRequest& request, Deferred<Looked> reply) {
+    if (!forwarder_.has_value()) {
+      reply.Answer(Looked{.report = Report{table_.Kinds()}});
+      return;
+    }
+    forwarder_->Answer(request, std::move(reply));
+    const internal::HarmlessCalls harmless;
+    Self().Tell(Poll{});
   }
 
   void Serve(const SetRequest& request, Deferred<void> reply) {
     Status status = pager_.MakeRoom(1);
     if (status.ok())
       status = table_.Set(request.id, request.definition, Now().wall, request.by, request.call);
+    if (status.ok() && forwarder_.has_value() && !request.id.is_wake_up()) {
+      forwarder_->NoteAdded(request.id.receiver());
+      if (forwarder_->SkipsOlderPeers()) table_.NoteSetTime(request.id, Now().wall);
+    }
     AnswerWhenStored(status, std::move(reply));
   }
 
@@ -449,7 +476,7 @@ Status HostShards(System& system, Site site) {
   }
   options.kind = kShardKind;
   const Status hosted = system.Host<ShardGrain>(std::move(options), site);
-  return hosted.ok() && MayHaveFixedHomes(system) ? HostShardRelays(system) : hosted;
+  return hosted.ok() && IsInDatacenter(system) ? HostShardRelays(system) : hosted;
 }
 
 }  // namespace quern::schedule

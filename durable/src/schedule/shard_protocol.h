@@ -32,6 +32,7 @@ struct SetRequest {
 };
 struct CancelRequest {
   ScheduleId id = {};
+  std::optional<bool> is_reminder = {};  // the receiver has committed it with its state
 };
 struct PauseRequest {
   ScheduleId id = {};
@@ -58,13 +59,31 @@ struct Listing {
 struct AdoptRequest {
   Page page = {};
 };
+// The kinds of which a datacenter's shard holds strays (lookout.h), or the shard of a home any schedules.
+struct Report {
+  std::vector<std::string> kinds = {};
+  uint64_t activation = 0;  // a random number
+  uint64_t version = 0;     // orders the reports of one activation
+};
+// Asks whether a shard holds schedules of a receiver. Without a receiver, it only exchanges the reports.
+struct LookRequest {
+  std::string from = {};  // a datacenter
+  ScheduleId receiver = {};
+  std::optional<Report> report = {};
+};
+struct Looked {
+  bool holds = false;
+  std::optional<Report> report = {};
+  bool is_older = false;   // its datacenter has shards of an older version
+  bool has_homes = false;  // it knows that homes hold schedules
+};
 // Makes a shard do all work that is due.
 struct Poll {};
 using PolledApi = Protocol<void(Poll)>;
 
-struct ShardApi
-    : Protocol<void(SetRequest), void(CancelRequest), void(PauseRequest), Listing(ListRequest),
-               void(Poll), void(AdoptRequest), void(internal::RepeatReminder)> {
+struct ShardApi : Protocol<void(SetRequest), void(CancelRequest), void(PauseRequest),
+                           Listing(ListRequest), void(Poll), void(AdoptRequest),
+                           void(internal::RepeatReminder), Looked(LookRequest)> {
   static constexpr std::string_view kKind = kShardKind;
 };
 

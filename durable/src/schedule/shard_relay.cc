@@ -20,6 +20,7 @@ class ShardRelay : public Grain<ForwardedApi> {
   void On(const PauseRequest& request, Deferred<void> reply) { Pass(request, std::move(reply)); }
   void On(const ListRequest& request, Deferred<Listing> reply) { Pass(request, std::move(reply)); }
   void On(const AdoptRequest& request, Deferred<void> reply) { Pass(request, std::move(reply)); }
+  void On(const LookRequest& request, Deferred<Looked> reply) { Pass(request, std::move(reply)); }
 
  private:
   template <typename Request, typename Reply>

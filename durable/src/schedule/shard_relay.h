@@ -14,7 +14,7 @@ inline constexpr Duration kForwardTimeout = std::chrono::seconds(30);
 
 // The requests that a shard passes on to a relay, or to the shard of a home.
 struct ForwardedApi : Protocol<void(SetRequest), void(CancelRequest), void(PauseRequest),
-                               Listing(ListRequest), void(AdoptRequest)> {
+                               Listing(ListRequest), void(AdoptRequest), Looked(LookRequest)> {
   static constexpr std::string_view kKind = "quern.schedules.relay";
 };
 

@@ -19,6 +19,7 @@ void Slot::Restore(Entry entry) {
   next = WallTimeOf(entry.next);
   paused = entry.paused;
   call = entry.call;
+  set_at = entry.set_at;
   was_set_late = entry.was_set_late.value_or(false);
   owed = std::move(entry.owed);
   passed = std::move(entry.passed);
@@ -38,6 +39,7 @@ Entry Slot::ToEntry(const ScheduleId& id) const {
   entry.owed = owed;
   entry.passed = passed;
   entry.call = call;
+  entry.set_at = set_at;
   if (was_set_late) entry.was_set_late = true;
   if (blame.since != kNoTick) entry.refused_since = Nanoseconds(blame.since);
   if (rewound_from != kNoTick) entry.rewound_from = Nanoseconds(rewound_from);

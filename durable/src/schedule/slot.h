@@ -58,7 +58,9 @@ struct Slot {
       kNoTick;         // the last tick before Rewind(), until the clock reaches it again
   WallTime sent = {};  // the tick that is under way
   std::optional<uint64_t> call = {};  // as in SetRequest
-  uint64_t number = 0;                // a new one makes the answer to that tick void
+  // When it was set while another datacenter could not be asked for a schedule of its name.
+  std::optional<int64_t> set_at = {};
+  uint64_t number = 0;  // a new one makes the answer to that tick void
   uint32_t page = 0;
   uint32_t failures = 0;
   uint16_t repeats = 0;    // of a single tick, because of `set_again`

@@ -6,6 +6,7 @@
 #include "options/settings.h"
 #include "quern/channel/erasure/internal/serve.h"
 #include "quern/channel/limits.h"
+#include "quern/channel/schedule/internal/in_datacenter.h"
 #include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/channel/system_channels.h"
 #include "quern/channel/system_topics.h"
@@ -68,6 +69,7 @@ void PrepareSystem(System& system, const ClusterNodeOptions& options,
   if (!options.datacenter.empty() && !options.local_subscriptions) system.topics().NoteDatacenter();
   if (options.home != nullptr && !options.datacenter.empty())
     system.Service<ForeignStores>().NoteHomeRule();
+  if (!options.datacenter.empty()) system.Service<schedule::InDatacenter>().is_set = true;
   ServeErasures(system);
   if (has_global_states) system.Service<ScheduleHomesSlot>().Enable();
   if (options.stop_handler_timeout > kFeedFinishTimeout) {

@@ -372,6 +372,36 @@ TEST_F(HomeSchedulesUpgradeTest, NothingMovesUntilAllDatacentersHaveAcceptedTheL
 
   EXPECT_EQ(CountShardsOfHomes(), 0);
   EXPECT_EQ(CountSchedules(kEast), 1);
+  EXPECT_THAT(ListSchedules(diary(kWest)), IsOkAndHolds(SizeIs(1)));
+}
+
+TEST_F(HomeSchedulesUpgradeTest, AScheduleExistsOnceBeforeItIsFinal) {
+  ASSERT_THAT(SetSchedule(diary(kEast), "x", When::After(1h)), IsOk());
+
+  ASSERT_THAT(SetSchedule(diary(kWest), "x", When::After(2h)), IsOk());
+  EXPECT_EQ(CountSchedules(kWest) + CountSchedules(kEast), 1);
+  EXPECT_THAT(CancelSchedule(diary(kWest), "x"), IsOk());
+
+  EXPECT_EQ(CountSchedules(kWest) + CountSchedules(kEast), 0);
+}
+
+TEST_F(HomeSchedulesUpgradeTest, AChangeWaitsForADatacenterThatWasDownWhenItBecameFinal) {
+  ASSERT_THAT(diary(kEast).Ask(GetDues{}), IsOk());
+  ASSERT_THAT(SetSchedule(diary(kWest), "x", When::After(1h)), IsOk());
+  Accept("west");
+  cluster_->RunFor(10s);
+  cluster_->CrashDatacenter("west");
+  accept_.insert("east");
+  cluster_->RestartDatacenter("east");
+  cluster_->RunFor(2min);
+  ASSERT_GT(CountShardsOfHomes(), 0);
+
+  EXPECT_THAT(CancelSchedule(diary(kEast), "x"), StatusIs(absl::StatusCode::kUnavailable));
+  EXPECT_THAT(SetSchedule(at(kEast).Grain<AlarmApi>("0"), "x", When::After(1h)), IsOk());
+  cluster_->RestartDatacenter("west");
+  cluster_->RunFor(1min);
+  EXPECT_THAT(CancelSchedule(diary(kEast), "x"), IsOk());
+
   EXPECT_THAT(ListSchedules(diary(kWest)), IsOkAndHolds(IsEmpty()));
 }
 

@@ -17,4 +17,5 @@ quern_cc_test(
 quern_cc_test(NAME quern_unattended_test SRCS schedule/unattended_test.cc delivery/rejoin_test.cc
               DEPS quern::channel_actors quern::node_testing TIMEOUT 120)
 quern_cc_test(NAME quern_home_schedule_test SRCS schedule/databases_test.cc schedule/fixed_homes_test.cc schedule/home_schedules_test.cc
+                   schedule/strays_test.cc
               DEPS quern::channel_actors quern::node_testing quern::datacenter_proto TIMEOUT 120)
