@@ -74,6 +74,7 @@ std::function<bool()> CallerShards::EarlierCallsHaveEnded() {
 std::vector<GrainId> CallerShards::TakeReceivers(const GrainId& sender) {
   std::vector<GrainId> receivers;
   for (Shard& shard : shards_) {
+    if (!shard.recent_ages) continue;  // the tells of the sender were noted before its end
     absl::MutexLock lock(&shard.mutex);
     shard.recent.Take(sender, &receivers);
   }

@@ -32,7 +32,8 @@ class CallerShards {
     absl::Mutex mutex;
     std::unordered_map<GrainId, WaitingLine, GrainIdHash> waiting ABSL_GUARDED_BY(mutex);
     RecentTells recent ABSL_GUARDED_BY(mutex){kRecentTellsMax / kCount};
-    bool recent_ages ABSL_GUARDED_BY(mutex) = false;  // a timer is set
+    // A timer is set, as always while `recent` is not empty. Written under the mutex.
+    std::atomic<bool> recent_ages = false;
     uint64_t dropped_tells ABSL_GUARDED_BY(mutex) = 0;
     bool stopped ABSL_GUARDED_BY(mutex) = false;
     std::shared_ptr<const int> era ABSL_GUARDED_BY(mutex) = std::make_shared<const int>(0);
@@ -71,7 +72,9 @@ class CallerShards {
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
     if (sender.kind.empty()) return;
     shard.recent.Add(sender, receiver);
-    if (!std::exchange(shard.recent_ages, true)) AgeLater(shard);
+    if (shard.recent_ages) return;
+    shard.recent_ages = true;
+    AgeLater(shard);
   }
 
   // Returns the receivers of the recent tells of an activation that has ended. They are sorted, so that
