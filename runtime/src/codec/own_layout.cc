@@ -19,6 +19,8 @@ LayoutChecksum ChecksumOfValue(std::string_view value) {
 namespace {
 
 LayoutPlace AppendLayoutField(std::string_view layout, std::string* out) {
+  constexpr size_t kRoomForSmallValue = 48;  // which then needs no second allocation
+  out->reserve(out->size() + kLayoutTag.size() + layout.size() + kRoomForSmallValue);
   out->append(kLayoutTag);
   AppendVarint(sizeof(LayoutChecksum) + layout.size(), out);
   const size_t checksum = out->size();
