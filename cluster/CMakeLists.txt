@@ -10,6 +10,7 @@ quern_cc_library(
     include/quern/cluster/control_plane_state_store.h
     include/quern/cluster/internal/blocking_calls.h
     include/quern/cluster/internal/full_store.h
+    include/quern/cluster/internal/interruptions.h
     include/quern/cluster/internal/read_window.h
     include/quern/cluster/internal/record_classes.h
     include/quern/cluster/internal/restore_note.h

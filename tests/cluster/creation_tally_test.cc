@@ -58,6 +58,50 @@ TEST_F(CreationTallyTest, TheNewRecordsOfTwoProcessesAddUp) {
   EXPECT_EQ(CodeOfClaim(*b, "1"), kOk);
 }
 
+TEST_F(CreationTallyTest, AfterAnInterruptionALostGrainWaitsForTheReportsOfOthers) {
+  const auto a = Start("a");
+  const auto b = Start("b");
+  Fill(*a);
+  CreateBehindAudit(*a, "unreported");
+  store_.CutOff("a", true);
+  server_->PostAfter(1s, [&] { store_.CutOff("a", false); });
+
+  Vanish("1");
+  b->plane.reports.Report();
+
+  EXPECT_EQ(CodeOfClaim(*b, "1"), kLost);
+}
+
+TEST_F(CreationTallyTest, AfterAnInterruptionAnOldStateWaitsForTheProcessThatSavedLater) {
+  const auto a = Start("a");
+  const auto b = Start("b");
+  Fill(*a);
+  store_.Flush(Table::kState);
+  for (int i = 0; i < 3; ++i) claims_[1] = Save(*a, claims_[1]).value();
+
+  store_.LoseUnflushed(Table::kState);
+  b->plane.reports.Report();
+  server_->PostAfter(1s, [&] { a->plane.reports.Report(); });
+
+  EXPECT_EQ(CodeOfClaim(*b, "1"), kLost);
+}
+
+TEST_F(CreationTallyTest, AnInterruptionWithoutALossOnlyDelaysAndNeedsFewCounts) {
+  const auto a = Start("a");
+  Fill(*a);
+  a->plane.counts = 0;
+  const Time began = time_.Now();
+
+  a->plane.reports.Report();
+
+  EXPECT_TRUE(Await<Status>([&](auto done) { a->guard->AcceptRestore(1s, done); }).ok());
+  EXPECT_TRUE(a->plane.reports.IsBeingChecked());
+  EXPECT_TRUE(Save(*a, claims_[1]).ok());
+  EXPECT_FALSE(a->plane.reports.IsBeingChecked());
+  EXPECT_LT(time_.Now() - began, 2s);
+  EXPECT_LT(a->plane.counts, 15);
+}
+
 TEST_F(CreationTallyTest, OneLostRecordShowsWhileProcessesKeepCreating) {
   const auto a = Start("a");
   const auto b = Start("b");

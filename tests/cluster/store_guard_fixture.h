@@ -14,6 +14,7 @@
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/control_plane_state_store.h"
 #include "quern/cluster/embedded_control_plane.h"
+#include "quern/cluster/internal/interruptions.h"
 #include "quern/cluster/keys.h"
 #include "quern/cluster/scoped_control_plane.h"
 #include "quern/cluster/store_guard.h"
@@ -27,7 +28,7 @@ using std::chrono_literals::operator""ms;
 using std::chrono_literals::operator""s;
 
 // Counts its calls, and can behave like a replica that lags or like a provider that cannot count.
-class WatchedPlane : public ScopedControlPlane {
+class WatchedPlane : public ScopedControlPlane, public internal::Interruptions::Source {
  public:
   using ScopedControlPlane::ScopedControlPlane;
 
@@ -48,7 +49,9 @@ class WatchedPlane : public ScopedControlPlane {
     ScopedControlPlane::CountRecords(table, timeout, std::move(done));
   }
   bool store_recreated() const override { return lost_writes; }
+  internal::Interruptions& interruptions() override { return reports; }
 
+  internal::Interruptions reports;
   int calls = 0;
   int counts = 0;
   std::optional<StatusOr<RecordCount>> forced_count;

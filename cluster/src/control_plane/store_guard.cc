@@ -13,6 +13,7 @@
 
 #include "census_audit.h"
 #include "quern/cluster/control_plane_limits.h"
+#include "quern/cluster/internal/interruptions.h"
 #include "quern/cluster/internal/store_loss_texts.h"
 #include "quern/support/backoff.h"
 
@@ -21,8 +22,12 @@ namespace {
 
 using internal::CensusAudit;
 
+// After an interruption, the other processes get this long to reach the store and to note what they know. They dial
+// at least once per second.
+constexpr Duration kHoldAfterInterruption = 6 * kCensusLag;
+
 // Decides when to audit, and answers the calls that wait for an audit.
-class AuditingGuard final : public StoreGuard {
+class AuditingGuard final : public StoreGuard, public internal::Interruptions::Observer {
  public:
   AuditingGuard(ControlPlane& plane, Executor& executor, StoreGuardOptions options)
       : options_(std::move(options)),
@@ -93,6 +98,18 @@ class AuditingGuard final : public StoreGuard {
       has_created_ = true;
       AuditWithin(kCensusLag);
     });
+  }
+
+  // A check that is under way keeps its own pace, because each of its failures may be an interruption.
+  void OnInterruption() override {
+    const absl::MutexLock lock(&mutex_);
+    if (finding() == Finding::kIntact) set_finding(Finding::kNone);
+    if (interruptions_++ == checked_) executor_->Post([this] { AuditWithin(Duration::zero()); });
+  }
+
+  bool IsChecking() const override {
+    const absl::MutexLock lock(&mutex_);
+    return interruptions_ != checked_ && !executor_->stopped();
   }
 
   const std::string& name() const override { return options_.name; }
@@ -172,6 +189,7 @@ class AuditingGuard final : public StoreGuard {
     std::optional<Wish> wish;
     std::vector<std::string> accepted_ids = options_.accepted_losses;
     uint64_t last = 0;
+    uint64_t interruptions = 0;
     {
       const absl::MutexLock lock(&mutex_);
       for (const auto& [id, waiter] : waiters_) {
@@ -179,6 +197,7 @@ class AuditingGuard final : public StoreGuard {
         if (waiter.wish == Wish::kAcceptById) accepted_ids.push_back(waiter.loss_id);
       }
       last = last_waiter_;
+      interruptions = interruptions_;
     }
     if (!wish && !is_due_) return;
     CensusAudit::Request request = RequestFor(wish.value_or(Wish::kVerify));
@@ -187,22 +206,33 @@ class AuditingGuard final : public StoreGuard {
     is_due_ = false;
     is_auditing_ = true;
     if (request.stores_count) is_behind_ |= has_created_.exchange(false);
-    audit_.Run(request, [this, last, request, began = options_.clock->Now()](const auto& result) {
+    audit_.Run(request, [=, this, began = options_.clock->Now()](const auto& result) {
       is_auditing_ = false;
+      if (result.status.ok()) NoteChecked(interruptions, began);
       if (result.status.ok() && request.reads_census) read_at_ = began;
       result.status.ok() ? OnAudited(result, last) : OnFailed(result.status, last);
     });
   }
 
+  // Takes an audit that has passed, and began after so many interruptions. The first one begins the hold, in which
+  // no process creates records. One that begins after the hold has all their reports, and ends the check.
+  void NoteChecked(uint64_t interruptions, Time began) {
+    if (std::exchange(held_after_, interruptions) != interruptions)
+      held_until_ = TimeAfter(options_.clock->Now(), kHoldAfterInterruption);
+    const absl::MutexLock lock(&mutex_);
+    if (began >= held_until_) checked_ = interruptions;
+  }
+
   CensusAudit::Request RequestFor(Wish wish) {
     using enum CensusAudit::Accepts;
-    const bool stores_count = is_due_ || wish != Wish::kVerify;
+    const bool is_thorough = wish != Wish::kVerify || IsChecking();
+    const bool stores_count = is_due_ || is_thorough;
     // While a loss lasts, each audit looks for its acceptance.
     const bool is_recent =
         read_at_ && options_.clock->Now() - *read_at_ < kCensusLag && audit_.known().loss().empty();
     const bool accepts = wish == Wish::kAcceptLoss || options_.accepts_losses;
     return {.reads_census = stores_count || !is_recent,
-            .counts_anew = wish != Wish::kVerify,
+            .counts_anew = is_thorough,
             .stores_count = stores_count,
             .tests_writes = is_due_ && has_failed_write_.load(std::memory_order_relaxed),
             .accepts = wish == Wish::kAcceptRestore ? kRestore
@@ -217,20 +247,28 @@ class AuditingGuard final : public StoreGuard {
     if (result.has_written) has_failed_write_.store(false, std::memory_order_relaxed);
     if (result.has_stored_count) is_behind_ = false;
     Publish(result.accepted);
-    AuditWithin(is_behind_ ? kCensusLag : options_.audit_every);
+    const bool is_checking = IsChecking();
+    AuditWithin(is_behind_ || is_checking ? kCensusLag : options_.audit_every);
     const std::string loss = audit_.known().loss();
-    for (const Waiter& waiter : TakeWaiters(last_served)) {
+    const bool holds = is_checking && loss.empty();
+    if (holds) {
+      last_error_ = "it was interrupted, and the nodes are comparing it with what they know";
+      is_pausing_ = true;
+    }
+    for (const Waiter& waiter : TakeWaiters(last_served, /*verifications=*/!holds)) {
       const bool refuses = waiter.wish == Wish::kVerify && !loss.empty();
       refuses ? waiter.done(internal::LossRefusal(loss)) : waiter.done(result.accepted);
     }
     executor_->Post([this] { Advance(); });
   }
 
-  std::vector<Waiter> TakeWaiters(uint64_t last) {
+  std::vector<Waiter> TakeWaiters(uint64_t last, bool verifications = true) {
     std::vector<Waiter> taken;
     const absl::MutexLock lock(&mutex_);
-    while (!waiters_.empty() && waiters_.begin()->first <= last) {
-      taken.push_back(std::move(waiters_.extract(waiters_.begin()).mapped()));
+    for (auto next = waiters_.begin(); next != waiters_.end() && next->first <= last;) {
+      const auto waiter = next++;
+      if (!verifications && waiter->second.wish == Wish::kVerify) continue;
+      taken.push_back(std::move(waiters_.extract(waiter).mapped()));
       executor_->Cancel(taken.back().timer);
     }
     return taken;
@@ -272,12 +310,15 @@ class AuditingGuard final : public StoreGuard {
     LogChanges(before, now, accepted);
     if (!now.loss.empty()) return;
     has_told_loss_ = false;
-    if (failing_since_) {
+    if (failing_since_ || IsChecking()) {
       if (finding() == Finding::kLost) set_finding(Finding::kNone);
       return;
     }
     ReportAcceptance(census);
-    set_finding(Finding::kIntact);
+    {
+      const absl::MutexLock lock(&mutex_);
+      set_finding(interruptions_ == checked_ ? Finding::kIntact : Finding::kNone);
+    }
     const KnownCensus known{census.id(), census.round(), census.records(), audit_.saved_revision()};
     if (known == published_) return;
     if (std::exchange(published_, known).id != known.id) {
@@ -331,16 +372,20 @@ class AuditingGuard final : public StoreGuard {
   std::map<uint64_t, Waiter> waiters_ ABSL_GUARDED_BY(mutex_);  // in the order of arrival
   uint64_t last_waiter_ ABSL_GUARDED_BY(mutex_) = 0;
   StoreHealth health_ ABSL_GUARDED_BY(mutex_);
+  uint64_t interruptions_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t checked_ ABSL_GUARDED_BY(mutex_) = 0;  // of those
 
   // Executor only.
   CensusAudit audit_;
   bool is_auditing_ = false;
-  bool is_pausing_ = false;  // after a failure
+  bool is_pausing_ = false;  // after a failure, or during a hold
   bool is_due_ = false;
   bool has_told_loss_ = false;
   bool is_behind_ = false;  // the census may lack records that this process has created
   Executor::TimerId timer_ = 0;
   Time timer_due_ = kNever;
+  uint64_t held_after_ = 0;  // so many interruptions
+  Time held_until_ = Time::min();
   std::optional<Time> read_at_;
   std::optional<Time> failing_since_;
   std::string last_error_ = kNoAnswer;
@@ -367,7 +412,9 @@ void FindOtherCensusId(ControlPlane& plane, const std::string& cluster, uint64_t
 
 std::shared_ptr<StoreGuard> StoreGuard::Start(ControlPlane& plane, Executor& executor,
                                               StoreGuardOptions options) {
-  return std::make_shared<AuditingGuard>(plane, executor, std::move(options));
+  auto guard = std::make_shared<AuditingGuard>(plane, executor, std::move(options));
+  if (auto* const interruptions = internal::Interruptions::Of(plane)) interruptions->Observe(guard);
+  return guard;
 }
 
 }  // namespace quern::cluster

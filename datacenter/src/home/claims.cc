@@ -77,7 +77,14 @@ void Claims::Remember(const GrainId& id, const ClaimRecord& claim) {
   recent_[id] = claim;
 }
 
-// After a loss, Create() may finish its search at once, which would lead here again. A read never does.
+std::string_view Claims::Obstacle() const {
+  if (context_.global.store_recreated()) return "it has lost writes";
+  const bool is_held =
+      context_.interruptions != nullptr && context_.interruptions->IsBeingChecked();
+  return is_held ? "it is being checked for lost writes" : "";
+}
+
+// With an obstacle, Create() may finish its search at once, which would lead here again. A read never does.
 void Claims::StartWaiting() {
   while (!waiting_.empty() && in_flight_ < kClaimsInFlightMax) {
     ++in_flight_;
@@ -85,8 +92,7 @@ void Claims::StartWaiting() {
     waiting_.pop_front();
     search->era = context_.era.get();
     const bool creates = !search->proposal.home.empty() &&
-                         growing_kinds_.contains(search->id.kind) &&
-                         !context_.global.store_recreated();
+                         growing_kinds_.contains(search->id.kind) && Obstacle().empty();
     creates ? Create(search) : Read(search);
   }
 }
@@ -117,7 +123,7 @@ void Claims::OnRead(const SearchPtr& search, const StatusOr<cluster::Record>& re
 
 // Every outcome but success leads to another read, which shows whose write has won.
 void Claims::Create(const SearchPtr& search) {
-  if (context_.global.store_recreated()) return ReadAgain(search, "it has lost writes");
+  if (const std::string_view why = Obstacle(); !why.empty()) return ReadAgain(search, why);
   context_.global.Create(
       Table::kState, search->key, search->proposal.Encode(), TimeoutOf(*search),
       context_.executor->Wrap<cluster::CasResult>([this, search](const cluster::CasResult& result) {

@@ -11,6 +11,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 
 #include "home/claim_record.h"
@@ -45,6 +46,8 @@ class Claims {
 
   bool Fits(const ClaimRecord& claim, const ClaimRecord& proposal) const;
   void Remember(const GrainId& id, const ClaimRecord& claim);
+  // Returns why no claim may be created now, or "".
+  std::string_view Obstacle() const;
   void StartWaiting();
   void Read(const SearchPtr& search);
   void OnRead(const SearchPtr& search, const StatusOr<cluster::Record>& read);

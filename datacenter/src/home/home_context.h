@@ -20,6 +20,7 @@
 #include "home/store_regions.h"
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/internal/fitness.h"
+#include "quern/cluster/internal/interruptions.h"
 #include "quern/cluster/node.h"
 #include "quern/datacenter/homes.h"
 #include "quern/datacenter/registry.h"
@@ -130,6 +131,7 @@ struct HomeContext {
   Clock& clock;
   Logger& logger;
   cluster::ControlPlane* const own = nullptr;  // keeps the HomeMemory; null: it is not stored
+  const cluster::internal::Interruptions* interruptions = nullptr;  // of `global`; may be null
   KnownEra era{};
   cluster::ViewInfo view{};  // the latest
   // The members that were removed lately, and when. A node that joins again has a new process id.

@@ -90,18 +90,20 @@ class NodeImpl : public Node {
   // Starts the parts, once the cluster's node has joined. Executor only.
   void Begin(bool simulated) {
     const cluster::NodeOptions& node = options_.cluster;
-    homes_.emplace(HomeContext{.cluster = node.cluster_id,
-                               .datacenter = node.datacenter,
-                               .self = cluster_->network().identity().process_id,
-                               .options = options_.homes,
-                               .lease = node.lease,
-                               .global = global_,
-                               .executor = executor_,
-                               .messages = extension_->messages(),
-                               .port = port_,
-                               .clock = *node.clock,
-                               .logger = *node.logger,
-                               .own = &own_});
+    homes_.emplace(
+        HomeContext{.cluster = node.cluster_id,
+                    .datacenter = node.datacenter,
+                    .self = cluster_->network().identity().process_id,
+                    .options = options_.homes,
+                    .lease = node.lease,
+                    .global = global_,
+                    .executor = executor_,
+                    .messages = extension_->messages(),
+                    .port = port_,
+                    .clock = *node.clock,
+                    .logger = *node.logger,
+                    .own = &own_,
+                    .interruptions = cluster::internal::Interruptions::Of(*options_.global)});
     repair_.emplace(homes_->context());
     const std::shared_ptr<GlobalPlaneHealth> health = GlobalPlaneHealth::Of(system_);
     losses_.emplace(homes_->context(),

@@ -1,5 +1,6 @@
 // Servers that lose acknowledged records, or have no space for new ones.
 
+#include <atomic>
 #include <filesystem>
 
 #include "../nats_test_server.h"
@@ -199,6 +200,49 @@ TEST(NatsLossTest, AStreamThatLostRecordsIsDetectedAndItsWatchesContinue) {
   EXPECT_TRUE(log.Await("went back")) << log.Text();
   EXPECT_TRUE((*plane)->store_recreated());
   EXPECT_TRUE(watched.Await("put c.a=old")) << watched.Text();
+}
+
+TEST(NatsLossTest, ALostWriteShowsAlthoughOthersHavePassedItsSequence) {
+  struct Counter final : internal::Interruptions::Observer {
+    void OnInterruption() override { ++reports; }
+    bool IsChecking() const override { return false; }
+    std::atomic<int> reports = 0;
+  };
+  const TempFolder folder;
+  const auto start = [&](const char* name, uint16_t port) {
+    return NatsServer::Start({.data_folder = folder.path() + name, .port = port, .insecure = true})
+        .value();
+  };
+  const auto connect = [](const NatsServer& server, Logger* log) {
+    return NatsControlPlane::Connect({.url = server.url(), .cluster = "c", .logger = log}).value();
+  };
+  auto server = start("/data", 0);
+  const uint16_t port = server->port();
+  const CasResult first = Calls(*connect(*server, nullptr)).Create("c.a", "old", Table::kState);
+  server.reset();
+  std::filesystem::copy(folder.path() + "/data", folder.path() + "/copy",
+                        std::filesystem::copy_options::recursive);
+  server = start("/data", port);
+  CollectedLog log;
+  const auto plane = connect(*server, &log);
+  const auto counter = std::make_shared<Counter>();
+  internal::Interruptions::Of(*plane)->Observe(counter);
+  const CasResult lost = AwaitResult<CasResult>(
+      [&](auto done) { plane->Update(Table::kState, "c.a", "new", first.revision, 60s, done); });
+  EXPECT_EQ(counter->reports, 0);
+
+  auto copy = start("/copy", 0);
+  ASSERT_EQ(Calls(*connect(*copy, nullptr)).Create("c.b", "", Table::kState).revision,
+            lost.revision);
+  copy.reset();
+  server.reset();
+  server = start("/copy", port);
+  ASSERT_TRUE(log.Await("reconnected"));
+  const auto count = [&](auto done) { plane->CountRecords(Table::kState, 60s, done); };
+
+  EXPECT_TRUE(AwaitResult<StatusOr<RecordCount>>(count).ok());
+  EXPECT_GT(counter->reports, 0);
+  EXPECT_TRUE(plane->store_recreated()) << log.Text();
 }
 
 }  // namespace

@@ -37,10 +37,11 @@ class HomeProtocolTest : public ::testing::Test, protected HomeWorld {
   }
 
   // Calls Claims::Find() and returns the home, or the code of the error.
-  std::string Claim(HomeNode& node, const std::string& key, const std::string& proposal) {
+  std::string Claim(HomeNode& node, const std::string& key, const std::string& proposal,
+                    Duration timeout = 5s) {
     std::optional<std::string> result;
     node.protocol().claims().Find(
-        {"account", key}, proposal, TimeAfter(time.Now(), 5s), [&](const auto& home) {
+        {"account", key}, proposal, TimeAfter(time.Now(), timeout), [&](const auto& home) {
           result = home.ok() ? *home : absl::StatusCodeToString(home.status().code());
         });
     time.RunUntil([&] { return result.has_value(); }, 10s);
@@ -51,6 +52,18 @@ class HomeProtocolTest : public ::testing::Test, protected HomeWorld {
 TEST(HomeTermTest, TermsAreStoredSoTheyNeverChange) {
   EXPECT_EQ(TermOf("a", 1), 1'555'641'996U);  // FNV-1a of "a" is 0xaf63dc4c8601ec8c
   EXPECT_EQ(TermOf("a", 2), 2'555'641'996U);
+}
+
+TEST_F(HomeProtocolTest, NoHomeIsClaimedWhileTheStoreIsBeingChecked) {
+  HomeNode& node = *Add("west").members[0];
+  RunFor(1s);
+  ASSERT_EQ(Claim(node, "first", "west"), "west");
+
+  node.plane().is_being_checked = true;
+
+  EXPECT_EQ(Claim(node, "second", "west"), "UNAVAILABLE");
+  node.plane().is_being_checked = false;
+  EXPECT_EQ(Claim(node, "second", ""), "NOT_FOUND");
 }
 
 TEST_F(HomeProtocolTest, EachDatacenterServesItsOwnHomeOnAllMembers) {

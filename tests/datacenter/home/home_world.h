@@ -18,12 +18,25 @@
 #include "home/home_protocol.h"
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster/embedded_store.h"
+#include "quern/cluster/scoped_control_plane.h"
 #include "quern/support/scoped_executor.h"
 #include "quern/testing/virtual_time.h"
 
 namespace quern::datacenter {
 
 class HomeWorld;
+
+// A connection to the global control plane that can report a loss, or a check for one.
+struct TroubledPlane final : cluster::ScopedControlPlane,
+                             cluster::internal::Interruptions::Observer {
+  using ScopedControlPlane::ScopedControlPlane;
+  bool store_recreated() const override { return has_lost_writes; }
+  void OnInterruption() override {}
+  bool IsChecking() const override { return is_being_checked; }
+
+  bool has_lost_writes = false;
+  bool is_being_checked = false;
+};
 
 class HomeNode final : public HomePort {
  public:
@@ -45,6 +58,7 @@ class HomeNode final : public HomePort {
 
   void SetPaused(bool paused) { paused ? executor_->Freeze() : executor_->Thaw(); }
   HomeProtocol& protocol() { return *protocol_; }
+  TroubledPlane& plane() { return *plane_; }
   const std::string& name() const { return identity_.node_id; }
   remoting::PeerAddress address() const { return {name(), identity_.process_id}; }
 
@@ -60,7 +74,9 @@ class HomeNode final : public HomePort {
   remoting::NodeIdentity identity_;
   std::unique_ptr<testing::VirtualExecutor> executor_;
   std::shared_ptr<support::ScopedExecutor> stoppable_;
-  std::unique_ptr<cluster::EmbeddedControlPlane> plane_;
+  std::unique_ptr<cluster::EmbeddedControlPlane> connection_;
+  std::shared_ptr<TroubledPlane> plane_;
+  cluster::internal::Interruptions interruptions_;
   MessageTable messages_;
   std::optional<HomeProtocol> protocol_;
 };
@@ -194,7 +210,9 @@ inline HomeNode::HomeNode(HomeWorld& world, const std::string& datacenter, uint8
   identity_.datacenter = datacenter;
   identity_.node_id = datacenter + "-" + std::to_string(number);
   identity_.process_id = {number};
-  plane_ = world.store.Connect(name(), *executor_);
+  connection_ = world.store.Connect(name(), *executor_);
+  plane_ = std::make_shared<TroubledPlane>(*connection_);
+  interruptions_.Observe(plane_);
   protocol_.emplace(HomeContext{.cluster = "bank",
                                 .datacenter = datacenter,
                                 .self = identity_.process_id,
@@ -205,7 +223,8 @@ inline HomeNode::HomeNode(HomeWorld& world, const std::string& datacenter, uint8
                                 .messages = messages_,
                                 .port = *this,
                                 .clock = world.time,
-                                .logger = NullLogger()});
+                                .logger = NullLogger(),
+                                .interruptions = &interruptions_});
 }
 
 inline void HomeNode::Call(const remoting::PeerAddress& member, remoting::SystemBody body, Duration,

@@ -192,9 +192,13 @@ class EtcdControlPlane::Session {
   size_t value_bytes_max() const { return records_.value_bytes_max(); }
   bool store_recreated() const { return link_.losses() > forgotten_losses_; }
   void ForgetLostWrites() { forgotten_losses_ = link_.losses(); }
+  internal::Interruptions& interruptions() { return interruptions_; }
 
  private:
+  // The link also becomes ready after a new login, which is no interruption.
   void OnReady() {
+    const uint64_t breaks = link_.connections() + link_.losses();
+    if (std::exchange(breaks_, breaks) != breaks) interruptions_.Report();
     records_.OnConnected();
     AnswerOpen(absl::OkStatus());
     calls_.Pump();
@@ -218,6 +222,8 @@ class EtcdControlPlane::Session {
   Logger& logger_;
   const std::shared_ptr<remoting::AsioIo> io_;
   std::atomic<uint64_t> forgotten_losses_{0};
+  internal::Interruptions interruptions_;
+  uint64_t breaks_ = 0;  // the connections and losses of the link when it was last ready
   EtcdLink link_;
   EtcdCalls calls_;
   EtcdRecords records_;
@@ -315,5 +321,6 @@ size_t EtcdControlPlane::value_bytes_max() const { return session_->value_bytes_
 
 bool EtcdControlPlane::store_recreated() const { return session_->store_recreated(); }
 void EtcdControlPlane::ForgetLostWrites() { session_->ForgetLostWrites(); }
+internal::Interruptions& EtcdControlPlane::interruptions() { return session_->interruptions(); }
 
 }  // namespace quern::cluster

@@ -114,6 +114,7 @@ void NatsControlPlane::Scan(Table table, std::string_view cursor, Duration timeo
 }
 
 bool NatsControlPlane::store_recreated() const { return session_->store_recreated(); }
+internal::Interruptions& NatsControlPlane::interruptions() { return session_->interruptions(); }
 void NatsControlPlane::ForgetLostWrites() { session_->ForgetLostWrites(); }
 
 bool NatsControlPlane::lacks_replicas() const { return session_->lacks_replicas(); }

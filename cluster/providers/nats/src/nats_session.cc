@@ -8,7 +8,7 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
-#include "forbidden_subject.h"
+#include "nats_advice.h"
 #include "nats_limits.h"
 #include "nats_scan.h"
 #include "nats_server_info.h"
@@ -20,26 +20,6 @@ namespace quern::cluster {
 namespace {
 
 constexpr uint64_t kInbox = 0;  // receives replies; watches have the ids 1 and up
-
-// Returns true if an error of JetStream says that the server is at its own limit on storage.
-bool IsAtStorageLimit(const std::string& words) {
-  return words.find("(10023)") != std::string::npos || words.find("(10047)") != std::string::npos;
-}
-
-// Returns the final error for a setup that has failed because the server did not answer a request,
-// if `words` say that this request is forbidden. Returns OK otherwise.
-Status ForbiddenSetUp(const Status& failure, const std::string& words) {
-  const std::string subject = ForbiddenSubject(words);
-  if (!IsUnanswered(failure, subject)) return absl::OkStatus();
-  return absl::PermissionDeniedError(std::string(failure.message()) +
-                                     ": the user may not publish to this subject: allow it, or "
-                                     "start one node with a user that may");
-}
-
-// The limit is set in dynJetStreamConfig (server/jetstream.go).
-constexpr std::string_view kStorageLimitAdvice =
-    "; free the disk of nats-server or raise its max_file_store, then restart it: without that "
-    "setting, its storage limit is 75% of the space that was free when it started";
 
 }  // namespace
 
@@ -168,6 +148,7 @@ void NatsControlPlane::Session::OnConnected() {
     return SetUp();
   }
   options_.logger->Log(LogLevel::kInfo, "control plane reconnected", {{"servers", servers_}});
+  OnInterrupted();
   for (NatsBucket& bucket : buckets_) CheckBucket(bucket);
   for (const auto& [id, watch] : std::map(watches_)) watch->OnGap();
 }
@@ -300,17 +281,31 @@ void NatsControlPlane::Session::Recreate(NatsBucket& bucket) {
 }
 
 // A stream gives each write a higher sequence than all that were committed before it was sent.
-ControlPlane::CasCallback NatsControlPlane::Session::Observed(NatsBucket& bucket,
+ControlPlane::CasCallback NatsControlPlane::Session::Observed(NatsBucket& bucket, std::string key,
                                                               CasCallback done) {
-  return [this, &bucket, highest = bucket.highest, era = bucket.era,
+  if (&bucket != &this->bucket(Table::kState)) key.clear();
+  return [this, &bucket, key = std::move(key), highest = bucket.highest, era = bucket.era,
           done = std::move(done)](CasResult result) {
     if (result.outcome == CasOutcome::kUnsent) Doubt(bucket);
     if (result.outcome == CasOutcome::kApplied && result.revision <= highest && era == bucket.era) {
       WentBack(bucket, result.revision);
       Doubt(bucket);
     }
+    if (result.outcome == CasOutcome::kApplied && !key.empty() && era == bucket.era)
+      witness_.Note(key, result.revision);
     done(std::move(result));
   };
+}
+
+void NatsControlPlane::Session::OnInterrupted() {
+  witness_.Doubt();
+  interruptions_.Report();
+}
+
+// The server of the bucket may be another one than that of the connection, and restart while that lasts.
+void NatsControlPlane::Session::OnUnserved(Table table) {
+  Doubt(bucket(table));
+  if (table == Table::kState && requests_.connected()) OnInterrupted();
 }
 
 // A bucket may be deleted or replaced while the connection lasts. A new connection checks all buckets.
@@ -350,6 +345,7 @@ void NatsControlPlane::Session::WentBack(NatsBucket& bucket, uint64_t sequence) 
 
 void NatsControlPlane::Session::LostWrites(NatsBucket& bucket, const char* what) {
   store_recreated_ = true;
+  interruptions_.Report();
   options_.logger->Log(LogLevel::kError, what, {{"stream", bucket.stream}, {"servers", servers_}});
 }
 
@@ -375,8 +371,9 @@ void NatsControlPlane::Session::Mutate(Table table, NatsMutation mutation, Durat
         // no record has revision 0.
         if (mutation.expected == 0)
           return done({CasOutcome::kRefused, 0, "no record is at revision 0"});
+        done = Observed(bucket(table), mutation.key, std::move(done));
         writer_.Write(bucket(table), std::move(mutation), TimeAfter(loop_.clock().Now(), timeout),
-                      Observed(bucket(table), std::move(done)));
+                      std::move(done));
       });
 }
 
@@ -389,7 +386,7 @@ void NatsControlPlane::Session::UpdateAll(std::vector<Record> records, Duration 
         return done({CasOutcome::kRefused, 0, "there is no such record"});
     }
     batcher_.Add({std::move(records), TimeAfter(loop_.clock().Now(), timeout),
-                  Observed(bucket(Table::kState), std::move(done))});
+                  Observed(bucket(Table::kState), "", std::move(done))});
   });
 }
 
@@ -401,8 +398,9 @@ void NatsControlPlane::Session::Create(Table table, std::string key, std::string
         if (Status valid = ValidateKey(mutation.key); !valid.ok()) {
           return done({CasOutcome::kUnsent, 0, std::string(valid.message())});
         }
+        done = Observed(bucket(table), mutation.key, std::move(done));
         writer_.Create(bucket(table), std::move(mutation), TimeAfter(loop_.clock().Now(), timeout),
-                       Observed(bucket(table), std::move(done)));
+                       std::move(done));
       });
 }
 
@@ -412,7 +410,7 @@ void NatsControlPlane::Session::Get(Table table, std::string key, Duration timeo
     if (Status valid = ValidateKey(key); !valid.ok()) return done(std::move(valid));
     reader_.Get(bucket(table), key, timeout,
                 [this, table, done = std::move(done)](StatusOr<Record> record) {
-                  if (absl::IsUnavailable(record.status())) Doubt(bucket(table));
+                  if (absl::IsUnavailable(record.status())) OnUnserved(table);
                   done(std::move(record));
                 });
   });
@@ -433,15 +431,28 @@ void NatsControlPlane::Session::List(Table table, std::string prefix, Duration t
 
 void NatsControlPlane::Session::Count(Table table, Duration timeout, CountCallback done) {
   loop_.Post([this, table, timeout, done = std::move(done)]() mutable {
-    auto took = [this, table, done = std::move(done)](const StatusOr<StreamSummary>& summary) {
-      if (summary.ok())
-        return done(
-            RecordCount{summary->keys, summary->last_sequence, {}, /*includes_deleted=*/true});
-      if (!absl::IsNotFound(summary.status())) return done(summary.status());
-      Doubt(bucket(table));
+    auto took = [this, table, timeout,
+                 done = std::move(done)](const StatusOr<StreamSummary>& summary) {
+      if (summary.ok()) return TookCount(table, *summary, timeout, done);
+      if (!absl::IsNotFound(summary.status()) && !absl::IsUnavailable(summary.status()))
+        return done(summary.status());
+      OnUnserved(table);
       done(absl::UnavailableError(summary.status().message()));
     };
     ReadSummary(requests_, bucket(table), std::move(took), timeout);
+  });
+}
+
+void NatsControlPlane::Session::TookCount(Table table, const StreamSummary& summary,
+                                          Duration timeout, const CountCallback& done) {
+  const RecordCount count{summary.keys, summary.last_sequence, {}, /*includes_deleted=*/true};
+  if (table != Table::kState) return done(count);
+  const std::string before = std::exchange(state_leader_, summary.leader);
+  if (!before.empty() && before != summary.leader) OnInterrupted();
+  witness_.Check(count.revision, timeout, [this, count, done](const StatusOr<bool>& is_lost) {
+    if (!is_lost.ok()) return done(is_lost.status());
+    if (*is_lost) WentBack(bucket(Table::kState), count.revision);
+    done(count);
   });
 }
 

@@ -29,6 +29,7 @@
 #include "quern/runtime/internal/cause.h"
 #include "replica_audit.h"
 #include "settings_audit.h"
+#include "write_witness.h"
 
 namespace quern::cluster {
 
@@ -54,6 +55,7 @@ class NatsControlPlane::Session {
   std::unique_ptr<WatchHandle> Watch(Table table, std::string prefix, WatchCallback on_event);
   bool store_recreated() const { return store_recreated_ && forgets_ == 0; }
   void ForgetLostWrites();
+  internal::Interruptions& interruptions() { return interruptions_; }
   void PlaceLeaders(std::vector<std::string> servers);
   size_t value_bytes_max() const { return value_bytes_max_; }
   bool lacks_replicas() const { return replica_audit_.too_few(); }
@@ -78,7 +80,12 @@ class NatsControlPlane::Session {
                   int tries);
   void TookMissingBucket(NatsBucket& bucket);
   // Returns `done`, extended by a look at what the result says about the bucket.
-  CasCallback Observed(NatsBucket& bucket, CasCallback done);
+  // `key` is empty for a write of several records.
+  CasCallback Observed(NatsBucket& bucket, std::string key, CasCallback done);
+  void OnInterrupted();
+  void OnUnserved(Table table);
+  void TookCount(Table table, const StreamSummary& summary, Duration timeout,
+                 const CountCallback& done);
   void Recreate(NatsBucket& bucket);
   void Doubt(NatsBucket& bucket);
   void WentBack(NatsBucket& bucket, uint64_t sequence);
@@ -99,6 +106,7 @@ class NatsControlPlane::Session {
   NatsBatcher batcher_{loop_, requests_, bucket(Table::kState), journal_, value_bytes_max_};
   NatsReader reader_{loop_, requests_, journal_};
   const std::shared_ptr<Tether> tether_;
+  internal::Interruptions interruptions_;
   std::atomic<bool> store_recreated_{false};
   std::atomic<int> forgets_{0};  // calls of ForgetLostWrites() that the loop has yet to run
   std::atomic<uint64_t> last_receiver_{0};
@@ -114,6 +122,8 @@ class NatsControlPlane::Session {
                               }};
   SettingsAudit settings_audit_{loop_, requests_, *options_.logger};
   LeaderPlacement leaders_{requests_, *options_.clock, *options_.logger};
+  WriteWitness witness_{loop_, requests_, bucket(Table::kState)};
+  std::string state_leader_;  // as the last count has shown
   bool set_up_ = false;
   uint64_t set_up_timer_ = 0;
   int64_t set_up_try_ms_ = kNatsSetupTryMs;

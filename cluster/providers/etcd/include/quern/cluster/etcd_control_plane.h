@@ -26,6 +26,7 @@
 #include <string_view>
 
 #include "quern/cluster/control_plane.h"
+#include "quern/cluster/internal/interruptions.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/logger.h"
 
@@ -60,7 +61,7 @@ struct EtcdControlPlaneOptions {
   EtcdSecurity security = {};
 };
 
-class EtcdControlPlane : public ControlPlane {
+class EtcdControlPlane : public ControlPlane, public internal::Interruptions::Source {
  public:
   // Connects to the first endpoint that has a leader. Retries while etcd starts. Blocks the thread.
   //   INVALID_ARGUMENT     An option or a file that it names is invalid; the message names both.
@@ -110,6 +111,8 @@ class EtcdControlPlane : public ControlPlane {
   class Session;
 
   explicit EtcdControlPlane(std::unique_ptr<Session> session);
+
+  internal::Interruptions& interruptions() override;
 
   std::unique_ptr<Session> session_;
   const int process_;  // the process that connected

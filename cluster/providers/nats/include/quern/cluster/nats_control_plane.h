@@ -36,6 +36,7 @@
 #include <vector>
 
 #include "quern/cluster/control_plane.h"
+#include "quern/cluster/internal/interruptions.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/logger.h"
 
@@ -93,7 +94,7 @@ struct NatsControlPlaneOptions {
   bool spans_sites = false;
 };
 
-class NatsControlPlane : public ControlPlane {
+class NatsControlPlane : public ControlPlane, public internal::Interruptions::Source {
  public:
   // Connects and creates missing buckets; several nodes may do so at once. Retries while the server
   // starts. Blocks the thread.
@@ -150,6 +151,8 @@ class NatsControlPlane : public ControlPlane {
 
  private:
   explicit NatsControlPlane(std::unique_ptr<Session> session);
+
+  internal::Interruptions& interruptions() override;
 
   std::unique_ptr<Session> session_;
   const int process_;  // the process that connected
