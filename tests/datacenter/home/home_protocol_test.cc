@@ -54,6 +54,16 @@ TEST(HomeTermTest, TermsAreStoredSoTheyNeverChange) {
   EXPECT_EQ(TermOf("a", 2), 2'555'641'996U);
 }
 
+TEST_F(HomeProtocolTest, ASearchWithoutTimeLeftEndsOnceAfterALoss) {
+  HomeNode& node = *Add("west").members[0];
+  RunFor(1s);
+  ASSERT_EQ(Claim(node, "first", "west"), "west");  // so the next search begins with a creation
+
+  node.plane().has_lost_writes = true;
+
+  EXPECT_EQ(Claim(node, "second", "west", Duration::zero()), "UNAVAILABLE");
+}
+
 TEST_F(HomeProtocolTest, NoHomeIsClaimedWhileTheStoreIsBeingChecked) {
   HomeNode& node = *Add("west").members[0];
   RunFor(1s);
