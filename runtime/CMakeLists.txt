@@ -129,6 +129,7 @@ quern_cc_library(
     ${format_srcs}
     ${state_srcs}
     src/state/erased_states.cc
+    src/state/noted_erasures.cc
   DEPS absl::status absl::statusor
   PRIVATE_DEPS absl::hash absl::strings absl::synchronization absl::time PkgConfig::XXHASH)
 

@@ -1,5 +1,6 @@
 // Rows and wake-ups follow a record wherever a HomeStateStore puts it.
 
+#include <map>
 #include <sstream>
 
 #include <gmock/gmock.h>
@@ -8,7 +9,9 @@
 #include "../runtime/shrinking_input.h"
 #include "../runtime/test_database.h"
 #include "quern/datacenter/global_state_catalog.h"
+#include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/record_format.h"
+#include "quern/runtime/memory_state_catalog.h"
 #include "quern/runtime/state_transfer.h"
 #include "state_world.h"
 
@@ -246,6 +249,77 @@ TEST_F(HomeRowsTest, ARestoreGivesNoWakeUpsToWorkingCopiesAndFormerRecords) {
   EXPECT_EQ(CopyStates(own_, restored).value().written, 3);
 
   EXPECT_EQ(WakeUps(restored), "");
+}
+
+// The store of a datacenter in which cart/alice and cart/bob have a former record and a working copy.
+class ErasureNoteTest : public ::testing::Test {
+ protected:
+  ErasureNoteTest() {
+    for (const GrainId& id : {alice_, GrainId("cart", "bob")}) {
+      Put(older_, id,
+          HomeRecord{.content = kState, .snapshot = {"old", 1, {}}, .moved = true}.Encode());
+      PutCopy(older_, id, {"old", 1, {}});
+    }
+    Put(own_, ErasureNoteOf(alice_),
+        quern::internal::EncodeRecord({.value = {true, 1, "cart"}, .erased = 5}));
+  }
+
+  static void Put(StateCatalog& store, const GrainId& id, StateSnapshot snapshot) {
+    const StoredState state{.id = id, .exists = true, .snapshot = std::move(snapshot)};
+    ASSERT_EQ(quern::internal::WriteRecords([&](const auto& add) { return add(state); }, store, 1s),
+              Status());
+  }
+  static void PutCopy(StateCatalog& store, const GrainId& id, StateSnapshot snapshot) {
+    HomeRecord copy{.content = kState, .snapshot = std::move(snapshot), .term = 1, .grain = id};
+    Put(store, WorkingCopyOf(id), copy.Encode());
+  }
+
+  // Returns the data of the grain's former record, and after a bar that of its working copy.
+  static std::string ContentOf(StateCatalog& store, const GrainId& id) {
+    std::map<GrainId, std::string> data;
+    const auto take = [&](const StoredState& state) {
+      const HomeRecord record = HomeRecord::Decode(state.exists, state.snapshot);
+      data[state.id] = record.content == HomeRecord::Content::kCleared && record.moved
+                           ? "cleared"
+                           : record.snapshot.data;
+      return Status();
+    };
+    EXPECT_EQ(store.ForEach("", 1s, take), Status());
+    return data[id] + "|" + data[WorkingCopyOf(id)];
+  }
+
+  static constexpr auto kState = HomeRecord::Content::kState;
+  const GrainId alice_{"cart", "alice"};
+  MemoryStateCatalog older_;
+  MemoryStateCatalog own_;
+};
+
+TEST_F(ErasureNoteTest, AnOlderCopyBringsNothingOfAnErasedGrainBackButANewerOneIsWhole) {
+  ASSERT_TRUE(CopyStates(older_, own_).ok());
+
+  EXPECT_EQ(ContentOf(own_, alice_), "cleared|");
+  EXPECT_EQ(ContentOf(own_, {"cart", "bob"}), "old|old");
+
+  MemoryStateCatalog newer;
+  ASSERT_TRUE(CopyStates(own_, newer).ok());
+  PutCopy(newer, alice_, {"new", 1, {}});
+  ASSERT_TRUE(CopyStates(newer, own_).ok());
+  EXPECT_EQ(ContentOf(own_, alice_), "cleared|new");
+}
+
+TEST_F(ErasureNoteTest, TheImportOfOneKindReadsTheNotesToo) {
+  for (const std::string& kind : {alice_.kind, WorkingCopyOf(alice_).kind})
+    ASSERT_TRUE(CopyStates(older_, own_, {.kind = kind, .replace = true}).ok());
+
+  EXPECT_EQ(ContentOf(own_, alice_), "cleared|");
+}
+
+TEST_F(ErasureNoteTest, AReplacementKeepsTheWorkingCopyFromAfterTheErasure) {
+  PutCopy(own_, alice_, quern::internal::EncodeRecord({.value = {true, 1, "new"}, .erased = 7}));
+
+  ASSERT_TRUE(CopyStates(older_, own_, {.replace = true}).ok());
+
+  EXPECT_EQ(ContentOf(own_, alice_), "cleared|new");
 }
 
 }  // namespace quern::datacenter::home_rows_test

@@ -7,7 +7,6 @@
 #include <absl/strings/str_cat.h>
 
 #include "quern/datacenter/global_state_catalog.h"
-#include "quern/runtime/internal/erased_states.h"
 #include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/imported_work.h"
 #include "quern/runtime/internal/record_format.h"
@@ -15,6 +14,7 @@
 #include "quern/runtime/internal/state_row.h"
 #include "quern/runtime/memory_state_catalog.h"
 #include "state/home_record.h"
+#include "state/noted_erasures.h"
 #include "tools/backup/control_records.h"
 #include "tools/backup/plane_store.h"
 #include "tools/backup/progress.h"
@@ -25,6 +25,7 @@ namespace quern::tools {
 namespace {
 
 using datacenter::HomeRecord;
+using quern::internal::NotedErasures;
 
 Status CannotHold(const std::string& store, const std::string& what) {
   return absl::FailedPreconditionError(store + " cannot hold " + what);
@@ -68,54 +69,6 @@ RecordSource WithImportedWork(RecordSource states) {
     return status.ok() ? lists.ForEach("", kStoreCallTimeout, save) : status;
   };
 }
-
-// The erasures that the store of a datacenter has noted, and a file has not seen. The erased record of such a
-// grain may be in another store.
-class NotedErasures {
- public:
-  void AddFromTarget(const StoredState& state) {
-    if (datacenter::GrainOfErasureNote(state.id, state.snapshot.data).has_value())
-      notes_[state.id] = {.id = state.id, .exists = true, .snapshot = state.snapshot};
-  }
-
-  // Forgets those that the file has seen. Then visits a mark that outdates all records of the grain, unless
-  // the target has the grain's own mark in `marked`.
-  Status Compare(const BackupFile& file, const std::map<GrainId, uint64_t>& marked,
-                 const RecordVisitor& visit) {
-    const auto forget_seen = [this](const StoredState& record) {
-      const auto note = notes_.find(record.id);
-      if (note != notes_.end() && quern::internal::LastErasureOf(record.snapshot) >=
-                                      quern::internal::LastErasureOf(note->second.snapshot))
-        notes_.erase(note);
-      return absl::OkStatus();
-    };
-    Status status = notes_.empty() ? Status() : file.Read(forget_seen);
-    const StateSnapshot outdating = quern::internal::EncodeRecord({.erased = UINT64_MAX});
-    for (const auto& [id, note] : notes_) {
-      const GrainId grain = datacenter::GrainOfErasureNote(id, note.snapshot.data).value();
-      copies_.insert(datacenter::WorkingCopyOf(grain));
-      if (!status.ok() || marked.contains(grain)) continue;
-      outdated_.insert(grain);
-      status = visit({.id = grain, .exists = true, .snapshot = outdating});
-    }
-    return status;
-  }
-
-  // Takes what ErasedStates has let pass. Without its working copy, a grain continues with the global record.
-  Status Save(const StoredState& record, const RecordVisitor& save) const {
-    if (copies_.contains(record.id)) return absl::OkStatus();
-    if (const auto note = notes_.find(record.id); note != notes_.end()) return save(note->second);
-    if (!outdated_.contains(record.id)) return save(record);
-    if (!datacenter::HasMoved(record.snapshot)) return absl::OkStatus();
-    const HomeRecord former{.content = HomeRecord::Content::kCleared, .moved = true};
-    return save({.id = record.id, .exists = true, .snapshot = former.Encode()});
-  }
-
- private:
-  std::map<GrainId, StoredState> notes_;  // by their ids
-  std::set<GrainId> copies_;
-  std::set<GrainId> outdated_;
-};
 
 // Restores one file into stores that are open.
 class Restoration {
@@ -189,18 +142,12 @@ class Restoration {
         });
       };
     };
-    std::map<GrainId, uint64_t> erasures;
-    const auto erased = quern::internal::ErasedStates::In([&](const RecordVisitor& visit) {
-      return ReadErasures(
-          [&](const StoredState& state) {
-            erasures[state.id] = quern::internal::LastErasureOf(state.snapshot);
-            return visit(state);
-          },
-          erasures);
-    });
+    const auto erased = NotedErasures::In(
+        [this](const RecordVisitor& visit) { return to_.states().ForEach(visit); },
+        [this](const RecordVisitor& visit) { return file_.Read(visit); });
     Status status = erased.status();
     if (status.ok() && ReplacesQueues())
-      status = ReplaceQueues(records(IsOfStreams), std::move(erasures));
+      status = ReplaceQueues(records(IsOfStreams), erased->marks());
     if (status.ok() && WritesHomes()) {
       status = plane_->WriteHomes(
           records([](const StoredState& record) { return record.id.kind == kHomePart; }));
@@ -211,20 +158,6 @@ class Restoration {
     }
     if (!status.ok()) return status;
     return WriteStates(records(IsOfGrains), *erased);
-  }
-
-  // Visits the marks of the target; `marked` has those that it has visited. That of a working copy is not needed,
-  // and would leave a record that its grain refuses. The notes before any damage still count.
-  Status ReadErasures(const RecordVisitor& visit, const std::map<GrainId, uint64_t>& marked) {
-    const Status read = to_.states().ForEach([&](const StoredState& state) {
-      if (quern::internal::LastErasureOf(state.snapshot) == 0 || !IsState(state) ||
-          datacenter::IsWorkingCopy(state.id))
-        return absl::OkStatus();
-      noted_.AddFromTarget(state);
-      return visit(state);
-    });
-    const Status compared = noted_.Compare(file_, marked, visit);
-    return compared.ok() ? read : compared;
   }
 
   // The parked messages of a grain stay if the file is from after its erasure.
@@ -244,14 +177,11 @@ class Restoration {
     return replaced.ok() ? ForgetStreams(*plane_, contents_.has_all_topics) : replaced;
   }
 
-  Status WriteStates(const RecordSource& records, const quern::internal::ErasedStates& erased) {
+  Status WriteStates(const RecordSource& records, const NotedErasures& erased) {
     Store& store = to_.states();
     const bool is_one_write = store.replaces_atomically() && !global_;
     RecordSource states = [&](const RecordVisitor& save) {
-      const RecordVisitor join = quern::internal::JoinRows(save);
-      Status saved = erased.Filter(records, /*adds_missing=*/true, [&](const StoredState& record) {
-        return noted_.Save(record, join);
-      });
+      Status saved = erased.Filter(records, /*adds_missing=*/true, quern::internal::JoinRows(save));
       for (const StoredState& kind : contents_.descriptions) {
         if (saved.ok() && is_one_write) saved = save(kind);
       }
@@ -356,7 +286,6 @@ class Restoration {
   PlaneStore* const plane_;  // null if only states are written
   Queues* const queues_;     // may be null
   std::vector<OpenData> datacenters_;
-  NotedErasures noted_;
   bool was_incomplete_ = false;
 };
 

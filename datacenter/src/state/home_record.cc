@@ -122,11 +122,4 @@ GrainId ErasureNoteOf(const GrainId& id) {
   return GrainId(quern::internal::DerivedKind(kErasureNotePrefix, id.kind), id.key);
 }
 
-// An import may leave a note without its data, which only matter if a hash stands for the kind.
-std::optional<GrainId> GrainOfErasureNote(const GrainId& record, std::string_view data) {
-  if (!record.kind.starts_with(kErasureNotePrefix)) return std::nullopt;
-  const std::string_view kind = std::string_view(record.kind).substr(kErasureNotePrefix.size());
-  return GrainId(data.empty() ? kind : data, record.key);
-}
-
 }  // namespace quern::datacenter

@@ -72,9 +72,6 @@ bool IsWorkingCopy(const GrainId& record);
 // grain's kind.
 GrainId ErasureNoteOf(const GrainId& id);
 
-// Returns the grain of such a note, and nothing for any other record.
-std::optional<GrainId> GrainOfErasureNote(const GrainId& record, std::string_view data);
-
 }  // namespace quern::datacenter
 
 #endif  // QUERN_DATACENTER_SRC_STATE_HOME_RECORD_H_

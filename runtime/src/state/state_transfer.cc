@@ -118,12 +118,17 @@ Status NoteAsRestored(StateCatalog& to, Duration timeout) {
   return target != nullptr || internal::KeepsNotes(to) ? noted : absl::OkStatus();
 }
 
-// Reads `in` twice: nothing is written until all of it has passed the checks.
+// Reads `in` repeatedly: nothing is written until all of it has passed the checks.
 StatusOr<ImportedStates> Import(std::istream& in, StateCatalog& to,
                                 const StateTransferOptions& options) {
-  const auto input = [&in, &options, begin = in.tellg()](const StateCatalog::Visitor& visit) {
+  const auto begin = in.tellg();
+  const auto input = [&](const StateCatalog::Visitor& visit) {
     in.seekg(begin);
     return ReadWanted(in, options, visit);
+  };
+  const auto whole_export = [&](const StateCatalog::Visitor& visit) {
+    in.seekg(begin);
+    return internal::ReadExport(in, visit);
   };
   internal::RecordsDigest digest;
   const auto digested = [&](const StateCatalog::Visitor& visit) {
@@ -139,7 +144,7 @@ StatusOr<ImportedStates> Import(std::istream& in, StateCatalog& to,
   internal::ImportNote note(to, options, digest.ToString());
   StateWriter writer(to, options, *std::move(following));
   Status status = note.Begin();
-  if (status.ok()) status = writer.Import(input);
+  if (status.ok()) status = writer.Import(input, whole_export);
   StatusOr<ImportedStates> imported = writer.Finish(status);
   status = imported.status();
   // Other states of the target may be outdated ones, whose loss no node has noticed yet.

@@ -9,6 +9,7 @@
 #include "quern/runtime/internal/row_archive.h"
 #include "quern/runtime/internal/row_store.h"
 #include "quern/runtime/internal/state_row.h"
+#include "state/noted_erasures.h"
 #include "state/transfer_checks.h"
 
 namespace quern::internal {
@@ -50,16 +51,29 @@ Status StateWriter::Add(const StoredState& state) {
   return state.snapshot.rows.has_value() ? AddWithRows(state) : AddState(state);
 }
 
-Status StateWriter::Import(const ErasedStates::Source& source) {
-  const auto erased = ErasedStates::In([this](const StateCatalog::Visitor& visit) {
-    return ForEachGrain(to_, options_, [&](const StoredState& state) {
-      if (IsOfProgram(state.id)) ++states_before_;
-      return visit(state);
-    });
-  });
+Status StateWriter::Import(const ErasedStates::Source& source,
+                           const ErasedStates::Source& whole_export) {
+  const auto erased = NotedErasures::In(
+      [this](const StateCatalog::Visitor& visit) { return ReadMarks(visit); }, whole_export);
   if (!erased.ok()) return erased.status();
-  return erased->Filter(source, /*adds_missing=*/options_.replace,
-                        JoinRows([this](const StoredState& state) { return Add(state); }));
+  for (const GrainId& id : erased->outdated()) following_.erase(id);
+  const auto add = [this](const StoredState& state) {
+    const bool is_wanted =
+        options_.kind.empty() || state.id.kind == options_.kind || IsHistoryPart(state);
+    return is_wanted ? Add(state) : absl::OkStatus();
+  };
+  return erased->Filter(source, /*adds_missing=*/options_.replace, JoinRows(add));
+}
+
+// Visits the states of the target whose erasures concern the import. Quern's own kinds have content of all others.
+Status StateWriter::ReadMarks(const StateCatalog::Visitor& visit) {
+  const std::string kind = options_.kind.starts_with("quern.") ? "" : options_.kind;
+  const Status read = to_.ForEach(kind, options_.timeout, [&](const StoredState& state) {
+    if (IsOfProgram(state.id)) ++states_before_;
+    return visit(state);
+  });
+  if (!read.ok() || kind.empty()) return read;
+  return to_.ForEach(NotedErasures::KindOfNotes(kind), options_.timeout, visit);
 }
 
 Status StateWriter::AddState(const StoredState& state, bool merges) {

@@ -37,8 +37,9 @@ class StateWriter {
   // way. Returns the first error so far.
   Status Add(const StoredState& state);
 
-  // Adds the records of an export, without the content of grains that the target has erased since.
-  Status Import(const ErasedStates::Source& source);
+  // Adds the records of an export, without the content of grains that the target has erased since. `source` may
+  // be a part of `whole_export`.
+  Status Import(const ErasedStates::Source& source, const ErasedStates::Source& whole_export);
 
   // As Add(), for a record that is known to be a state.
   Status AddState(const StoredState& state, bool merges = false);
@@ -62,6 +63,7 @@ class StateWriter {
   };
   using Next = std::shared_ptr<Write>;
 
+  Status ReadMarks(const StateCatalog::Visitor& visit);
   Status DistrustJson(const std::string& kind) const;
   bool MayMerge(const StoredState& state) const;
   Status AddPage(const StoredState& page);
@@ -84,7 +86,7 @@ class StateWriter {
 
   StateCatalog& to_;
   const StateTransferOptions& options_;
-  const std::set<GrainId> following_;
+  std::set<GrainId> following_;
   std::atomic<bool> has_changed_ = false;
   std::atomic<bool> has_kept_other_state_ = false;
   std::atomic<bool> has_replaced_ = false;
