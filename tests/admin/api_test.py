@@ -272,6 +272,22 @@ class TroubleTest(NodeTest):
     def test_a_stored_wake_up_without_a_host_is_critical(self) -> None:
         self.assert_critical_after_a_restart_without_schedules("payer/a", "Deposit", "stored outboxes", data=self.folder / "data")
 
+    def test_waiting_work_is_not_read_from_a_store_with_a_loss(self) -> None:
+        url = self.broker().url()
+        scheduler = self.start("scheduler", control_plane=url).serving()
+        scheduler.ask("alarm/a", "Remind", {})
+        scheduler.end(PATIENCE)
+        elsewhere = self.start("payer", control_plane=self.broker("other").url(), data=self.folder / "data").serving()
+        until(lambda: list((self.folder / "data").glob("*.census")), "the note of the store")
+        elsewhere.end(PATIENCE)
+
+        node = self.start("payer", control_plane=url, data=self.folder / "data").serving()
+
+        (loss,) = until(lambda: node.problems("state_lost"), "the loss")
+        self.assertEqual(node.problems("schedules_unhosted"), [])
+        node.post("accept-loss", id=loss["advice"].split()[-1])
+        until(lambda: node.problems("schedules_unhosted"), "the waiting work")
+
     def test_a_tick_that_keeps_failing_is_a_problem(self):
         [node] = self.cluster("scheduler")
 

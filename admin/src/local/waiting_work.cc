@@ -12,6 +12,7 @@
 
 #include "quern/channel/schedule/limits.h"
 #include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/internal/store_guards.h"
 #include "quern/cluster/internal/stored_grains.h"
 #include "quern/datacenter/internal/home_lookup.h"
 #include "quern/runtime/codec.h"
@@ -38,12 +39,35 @@ constexpr Duration kWorkReadTimeout = std::chrono::seconds(1);
 constexpr std::string_view kScheduleShardKind = "quern.schedules";
 constexpr std::string_view kSchedulePageKind = "quern.schedules.page";
 
+using cluster::internal::StoreGuards;
+
+bool HasLostState(const std::shared_ptr<cluster::StoreGuard>& guard) {
+  return guard->finding() == cluster::StoreGuard::Finding::kLost;
+}
+
 // One search. It reads nothing more after its first error.
 class WorkSearch {
  public:
   WorkSearch(System& system, const std::atomic<bool>& ends) : system_(system), ends_(ends) {}
 
+  // Its reads pass no guard, so the stores are audited after a find.
   StatusOr<std::string> Run(const std::vector<datacenter::HomeInfo>& held_homes) {
+    const StatusOr<std::string> found = Search(held_homes);
+    if (!found.ok() || found->empty()) return found;
+    const StoreGuards& guards = system_.Service<StoreGuards>();
+    for (const auto& guard : {guards.Own(), has_read_global_ ? guards.Global() : nullptr}) {
+      if (guard == nullptr) continue;
+      const auto verified = internal::BlockFor<bool>(kWorkReadTimeout, [&](auto done) {
+        guard->Verify(kWorkReadTimeout,
+                      [done](const Status& verdict) { verdict.ok() ? done(true) : done(verdict); });
+      });
+      if (!verified.ok()) return verified.status();
+    }
+    return found;
+  }
+
+ private:
+  StatusOr<std::string> Search(const std::vector<datacenter::HomeInfo>& held_homes) {
     // A home rule may leave the waking to the shards of another datacenter.
     const bool is_tied =
         system_.Service<internal::ScheduleHomesSlot>().IsTied({kScheduleShardKind, "0"});
@@ -58,7 +82,6 @@ class WorkSearch {
     return "";
   }
 
- private:
   bool MayRead() const { return error_.ok() && !ends_; }
 
   // A global store also has the wake-ups of kinds that only other datacenters host. An outbox is
@@ -100,6 +123,7 @@ class WorkSearch {
   // `term` is that of the record's home, or 0. After an error the record does not exist.
   StoredState Read(const GrainId& id, uint64_t term) {
     if (!MayRead()) return {};
+    has_read_global_ |= term != 0;
     const datacenter::HomeLookup lookup{
         .own = [this](const GrainId& one) { return ReadOwn(one); },
         .global = [this](const GrainId& one) { return stores_.FindGlobal(one, kWorkReadTimeout); },
@@ -123,6 +147,7 @@ class WorkSearch {
   const cluster::internal::StoredGrains& stores_ =
       system_.Service<cluster::internal::StoredGrains>();
   Status error_;
+  bool has_read_global_ = false;
 };
 
 }  // namespace
@@ -138,7 +163,8 @@ std::string WaitingWork::Find(const Membership& membership) {
       found_ = search_.get().value_or(found_);
   };
   take_result(Duration::zero());
-  if (membership.view.members.empty() || std::ranges::any_of(membership.view.members, hosts)) {
+  if (membership.view.members.empty() || std::ranges::any_of(membership.view.members, hosts) ||
+      std::ranges::any_of(system_.Service<StoreGuards>().All(), HasLostState)) {
     found_.clear();
     search_at_ = Time::min();
   } else if (!search_.valid() && SystemClock().Now() >= search_at_) {
