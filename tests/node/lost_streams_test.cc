@@ -6,8 +6,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../cluster/nats/stream_operator.h"
 #include "../runtime/temp_folder.h"
 #include "quern/channel/durable_queue.h"
+#include "quern/channel/jetstream_store.h"
 #include "quern/channel/system_channels.h"
 #include "quern/cluster/internal/store_guards.h"
 #include "quern/cluster/nats_server.h"
@@ -69,6 +71,13 @@ class LostStreamsTest : public ::testing::Test {
   std::unique_ptr<cluster::NatsServer> StartServer() const {
     return cluster::NatsServer::Start({.data_folder = folder_.path() + "/nats"}).value();
   }
+  static std::string StreamOf(cluster::StreamOperator& tools, const std::string& part) {
+    const boost::json::object names = tools.Ask("STREAM.NAMES");
+    for (const auto& name : names.at("streams").as_array()) {
+      if (name.as_string().find(part) != boost::json::string::npos) return name.as_string().c_str();
+    }
+    return "";
+  }
 
   const TempFolder folder_;
   std::unique_ptr<cluster::NatsServer> server_ = StartServer();
@@ -109,6 +118,38 @@ TEST_F(LostStreamsTest, ASettingAcceptsALogThatWentBackAndNoLaterLoss) {
   EXPECT_EQ(Publish(Start()), Status());
   Lose("-log-");
   EXPECT_TRUE(absl::IsDataLoss(Publish(Start())));
+}
+
+TEST_F(LostStreamsTest, ALossShowsAlthoughAProgramWithoutANodeHasFilledTheQueueAgain) {
+  ASSERT_EQ(Add(Start()), Status());
+  Lose("-jobs-");
+  const auto store = JetStreamStore({.url = server_->url(), .cluster = "shop"}).value();
+  for (const int job : {1, 2})
+    ASSERT_TRUE(DurableQueue<int>(store, "mails", {.timeout = kPatience}).Add(job).ok());
+
+  const Status refusal = Add(Start());
+
+  EXPECT_THAT(refusal.ToString(), HasSubstr("has lost record 1, and has another one"));
+  options_.accept_loss = {IdIn(refusal)};
+  EXPECT_EQ(Add(Start()), Status());
+}
+
+TEST_F(LostStreamsTest, ALogMayLoseItsBeginningButNothingInItsMiddle) {
+  cluster::StreamOperator tools(server_->url());
+  Node node = Start();
+  for (int i = 0; i < 4; ++i) ASSERT_EQ(Publish(node), Status());
+  node.reset();
+  const std::string log = StreamOf(tools, "-log-");
+  tools.Ask("STREAM.PURGE." + log, R"({"seq":2})");
+  ASSERT_EQ(Publish(Start()), Status());
+  tools.Ask("STREAM.MSG.DELETE." + log, R"({"seq":3})");
+
+  const Status refusal = Publish(Start());
+
+  EXPECT_THAT(refusal.ToString(), HasSubstr("has lost at least 1 of its records between 2 and 5"));
+  options_.accept_loss = {IdIn(refusal)};
+  EXPECT_EQ(Publish(Start()), Status());
+  EXPECT_EQ(Publish(Start()), Status());
 }
 
 TEST_F(LostStreamsTest, ADataFolderShowsThatAQueueMayBeLostWithItsNote) {

@@ -5,6 +5,7 @@
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_cat.h>
 
+#include "jetstream_format.h"
 #include "jetstream_subjects.h"
 #include "json_fields.h"
 #include "quern/runtime/random.h"
@@ -96,7 +97,9 @@ Status NatsStream::Create(boost::json::object config, uint64_t first) {
 }
 
 StatusOr<uint64_t> NatsStream::Append(const std::string& subject, const std::string& payload) {
-  return api_.Publish(WithRoot(root_, subject), absl::StrCat("r", SystemRandom().Next()), payload);
+  return api_.Publish(
+      WithRoot(root_, subject),
+      std::string(jetstream::kRestoredIdPrefix) + std::to_string(SystemRandom().Next()), payload);
 }
 
 Status NatsStream::Put(const Message& message) {

@@ -29,6 +29,13 @@ Status CannotCheckStream(absl::string_view why) {
 
 }  // namespace
 
+void StreamNote::Add(const durable::StreamMarks& other) {
+  durable::StreamMarks all = marks();
+  all.Add(other);
+  *this = {all.round, all.sequence, all.round == round ? loss : "", all.record, all.record_id,
+           all.first, all.gaps};
+}
+
 StreamGuard::StreamGuard(Options options)
     : options_(std::move(options)),
       name_(cluster::internal::kDurableStore),
@@ -37,7 +44,7 @@ StreamGuard::StreamGuard(Options options)
 
 // ---- The witness
 
-void StreamGuard::Recall(std::string stream, std::function<void(StatusOr<uint64_t>)> done) {
+void StreamGuard::Recall(std::string stream, Recalled done) {
   executor_->Post([this, stream = std::move(stream), done = std::move(done)] {
     Read(stream, [this, stream, done](const StatusOr<cluster::Record>& read) {
       read.ok() || !known_[stream].loss.empty() ? Answer(stream, done) : done(read.status());
@@ -45,8 +52,7 @@ void StreamGuard::Recall(std::string stream, std::function<void(StatusOr<uint64_
   });
 }
 
-void StreamGuard::Answer(const std::string& stream,
-                         const std::function<void(StatusOr<uint64_t>)>& done) {
+void StreamGuard::Answer(const std::string& stream, const Recalled& done) {
   const StreamNote& note = known_[stream];
   if (!note.loss.empty()) {
     if (!options_.accepts_losses && !IsLossAmong(note.loss, options_.accepted_losses))
@@ -57,28 +63,27 @@ void StreamGuard::Answer(const std::string& stream,
   }
   const std::shared_ptr<StoreGuard>& plane = options_.plane_guard;
   if (note.sequence != 0 || plane == nullptr || plane->finding() == Finding::kIntact)
-    return done(note.sequence);
-  plane->Verify(cluster::kStoreAttemptMax, [done](const Status& verdict) {
-    if (verdict.ok()) return done(uint64_t{0});
+    return done(note.marks());
+  plane->Verify(cluster::kStoreAttemptMax, [done, marks = note.marks()](const Status& verdict) {
+    if (verdict.ok()) return done(marks);
     done(absl::IsDataLoss(verdict) ? verdict : absl::UnavailableError(verdict.message()));
   });
 }
 
-void StreamGuard::NoteSequence(const std::string& stream, uint64_t sequence) {
-  if (sequence == 0) return;
+void StreamGuard::Note(const std::string& stream, const durable::StreamMarks& marks) {
+  if (marks.sequence == 0 && marks.first == 0) return;
   absl::ReleasableMutexLock lock(&mutex_);
   const bool is_first = reached_.empty();
-  uint64_t& reached = reached_[stream];
-  reached = std::max(reached, sequence);
+  reached_[stream].Add(marks);
   lock.Release();
   if (is_first) executor_->Post([this] { WriteSoon(); });
 }
 
 // One fault mostly hits several streams and the states, so a loss takes the id of another that is not accepted.
-void StreamGuard::NoteLoss(std::string stream, uint64_t recalled, std::string sign) {
-  executor_->Post([this, stream = std::move(stream), recalled, sign = std::move(sign)] {
+void StreamGuard::NoteLoss(std::string stream, uint64_t round, std::string sign) {
+  executor_->Post([this, stream = std::move(stream), round, sign = std::move(sign)] {
     StreamNote note = known_[stream];
-    if (!note.loss.empty() || note.sequence < recalled) return;
+    if (!note.loss.empty() || note.round != round) return;
     std::string id = LossIdIn(health().loss);
     if (id.empty() && options_.plane_guard != nullptr)
       id = LossIdIn(options_.plane_guard->health().loss);
@@ -127,7 +132,7 @@ void StreamGuard::AcceptListed(IsMeant is_meant, Duration timeout, Accepted done
   const auto listed = [this, is_meant = std::move(is_meant),
                        done = std::move(done)](const StatusOr<Records>& notes) {
     if (!notes.ok()) return done(CannotCheckStream(notes.status().message()));
-    TakeSequences();
+    TakeMarks();
     for (const cluster::Record& record : *notes)
       Merge(record.key.substr(record.key.rfind('.') + 1), StreamNoteIn(record));
     std::map<std::string, Edit> edits;
@@ -157,26 +162,23 @@ StreamGuard::Edit StreamGuard::AcceptanceOf(std::string loss) {
 
 // ---- The notes
 
-void StreamGuard::TakeSequences() {
+void StreamGuard::TakeMarks() {
   absl::ReleasableMutexLock lock(&mutex_);
-  const std::map<std::string, uint64_t> reached = std::exchange(reached_, {});
+  const auto reached = std::exchange(reached_, {});
   lock.Release();
-  for (const auto& [stream, sequence] : reached) {
+  for (const auto& [stream, marks] : reached) {
     StreamNote& note = known_[stream];
-    if (sequence <= note.sequence) continue;
-    note.sequence = sequence;
-    unstored_.insert(stream);
+    const durable::StreamMarks before = note.marks();
+    note.Add(marks);
+    if (note.marks() != before) unstored_.insert(stream);
   }
 }
 
 void StreamGuard::Merge(const std::string& stream, const StreamNote& note) {
   StreamNote& known = known_[stream];
   const std::string before = known.loss;
-  if (note.round > known.round) known = note;
-  if (note.round == known.round) {
-    known.sequence = std::max(known.sequence, note.sequence);
-    if (!note.loss.empty()) known.loss = note.loss;
-  }
+  known.Add(note.marks());
+  if (note.round == known.round && !note.loss.empty()) known.loss = note.loss;
   if (known.loss == before) return;
   if (known.loss.empty()) {
     options_.logger.Log(LogLevel::kWarn,
@@ -194,10 +196,10 @@ void StreamGuard::Merge(const std::string& stream, const StreamNote& note) {
   if (known.loss.empty()) losses_.erase(stream);
 }
 
-// The sequences are taken first, because an acceptance that this read shows voids them. A missing note has revision 0.
+// A missing note has revision 0.
 void StreamGuard::Read(const std::string& stream,
                        std::function<void(const StatusOr<cluster::Record>&)> then) {
-  TakeSequences();
+  TakeMarks();
   const auto took = [this, stream, then = std::move(then)](const StatusOr<cluster::Record>& read) {
     if (!read.ok() && !absl::IsNotFound(read.status()))
       return then(CannotCheckStream(read.status().message()));
@@ -251,7 +253,7 @@ void StreamGuard::WriteAll(std::map<std::string, Edit> edits, const Done& done) 
 }
 
 void StreamGuard::WriteUnstored(const Done& done) {
-  TakeSequences();
+  TakeMarks();
   std::map<std::string, Edit> edits;
   for (const std::string& stream : std::exchange(unstored_, {})) edits[stream] = nullptr;
   WriteAll(std::move(edits), done);

@@ -1,5 +1,5 @@
 // The guard of the streams in which a node keeps durable queues and topics. For each stream, the control plane has a
-// note with its last sequence, and with a loss that is not accepted (docs/internals/durable.md).
+// note with its marks, and with a loss that is not accepted (docs/internals/durable.md).
 //
 // Thread-safe, except for Stop(). Callbacks run on the executor.
 
@@ -27,13 +27,23 @@ namespace quern::internal {
 struct StreamNote {
   bool operator==(const StreamNote&) const = default;
 
-  uint64_t round = 0;  // rises with each acceptance, which voids the sequences of earlier rounds
+  durable::StreamMarks marks() const { return {round, sequence, record, record_id, first, gaps}; }
+  // Acts as StreamMarks::Add(). A later round has no loss.
+  void Add(const durable::StreamMarks& other);
+
+  uint64_t round = 0;
   uint64_t sequence = 0;
   std::string loss = {};
+  uint64_t record = 0;
+  uint64_t record_id = 0;
+  uint64_t first = 0;
+  uint64_t gaps = 0;
 };
 
 class StreamGuard final : public cluster::StoreGuard, public durable::StreamWitness {
  public:
+  using Recalled = std::function<void(StatusOr<durable::StreamMarks>)>;
+
   // The references must live until Stop().
   struct Options {
     cluster::ControlPlane& plane;
@@ -48,9 +58,9 @@ class StreamGuard final : public cluster::StoreGuard, public durable::StreamWitn
 
   explicit StreamGuard(Options options);
 
-  void Recall(std::string stream, std::function<void(StatusOr<uint64_t>)> done) override;
-  void NoteSequence(const std::string& stream, uint64_t sequence) override;
-  void NoteLoss(std::string stream, uint64_t recalled, std::string sign) override;
+  void Recall(std::string stream, Recalled done) override;
+  void Note(const std::string& stream, const durable::StreamMarks& marks) override;
+  void NoteLoss(std::string stream, uint64_t round, std::string sign) override;
 
   // Later calls get no answer. Executor only.
   void Stop() override { executor_->Stop(); }
@@ -69,11 +79,11 @@ class StreamGuard final : public cluster::StoreGuard, public durable::StreamWitn
   using Edit = std::function<void(StreamNote&)>;
   using IsMeant = std::function<bool(const std::string& loss)>;
 
-  void Answer(const std::string& stream, const std::function<void(StatusOr<uint64_t>)>& done);
+  void Answer(const std::string& stream, const Recalled& done);
   void AcceptListed(IsMeant is_meant, Duration timeout, Accepted done);
   static Edit AcceptanceOf(std::string loss);
 
-  void TakeSequences();
+  void TakeMarks();
   void Merge(const std::string& stream, const StreamNote& note);
   void Read(const std::string& stream, std::function<void(const StatusOr<cluster::Record>&)> then);
   // Stores what this node knows of the stream, after `edit` unless that is null.
@@ -88,7 +98,8 @@ class StreamGuard final : public cluster::StoreGuard, public durable::StreamWitn
   const std::shared_ptr<support::ScopedExecutor> executor_;  // shared with the plane's callbacks
 
   mutable absl::Mutex mutex_;
-  std::map<std::string, uint64_t> reached_ ABSL_GUARDED_BY(mutex_);  // not yet in `known_`
+  std::map<std::string, durable::StreamMarks> reached_
+      ABSL_GUARDED_BY(mutex_);  // not yet in `known_`
   std::map<std::string, std::string> losses_ ABSL_GUARDED_BY(mutex_);
 
   // Executor only.

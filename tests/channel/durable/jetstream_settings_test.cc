@@ -227,6 +227,16 @@ TEST_F(JetStreamSettingsTest, AStreamThatVanishesOrGoesBackIsRefusedUntilANewSto
   EXPECT_THAT(UseAll(), IsOk());
 }
 
+TEST_F(JetStreamSettingsTest, AWriteShowsThatItsStreamWentBackOnTheSameConnection) {
+  ASSERT_THAT(Enqueue("lost"), IsOk());
+  operator_.Ask("STREAM.DELETE." + layout_.Jobs(queue_).name);
+  operator_.Add(layout_.Jobs(queue_).request, "");
+
+  Enqueue("in its place").IgnoreError();
+
+  EXPECT_THAT(Enqueue("job"), StatusIs(Code::kDataLoss, HasSubstr("gone back from record 1 to 0")));
+}
+
 TEST_F(JetStreamSettingsTest, AWorkerUndoesEditsOfItsConsumer) {
   ASSERT_THAT(Enqueue("job"), IsOk());
   const std::string stream = layout_.Jobs(queue_).name;

@@ -32,11 +32,13 @@ inline constexpr Duration kPatience = std::chrono::seconds(20);
 
 // Answers as the witness of a node does once a loss is accepted.
 struct AcceptingWitness : StreamWitness {
-  void Recall(std::string, std::function<void(StatusOr<uint64_t>)> done) override {
-    done(uint64_t{0});
+  void Recall(std::string, std::function<void(StatusOr<StreamMarks>)> done) override {
+    done(StreamMarks{.round = ++rounds});
   }
-  void NoteSequence(const std::string&, uint64_t) override {}
+  void Note(const std::string&, const StreamMarks&) override {}
   void NoteLoss(std::string, uint64_t, std::string) override {}
+
+  uint64_t rounds = 0;
 };
 
 class StoreWorld {

@@ -121,7 +121,7 @@ void Calls::Prepare(const Resource& resource, bool suspects_twin) {
   const auto describe = [=, this](OnAnswer then) {
     Send({resource.info}, kRequestTimeout, std::move(then));
   };
-  losses_.Run(resource.name, describe, [=, this](const Answer& found) {
+  const auto then = [=, this](const Answer& found) {
     if (found.error.ok()) return AdoptUnlessTwin(resource, found);
     if (!FindsNothing(found)) return Created(resource, found);
     const bool is_missing = found.error_code == kNoStreamFound;
@@ -130,7 +130,16 @@ void Calls::Prepare(const Resource& resource, bool suspects_twin) {
       roots_.Choose(resource.name, account.domain);
       is_missing ? CreateUnlessTwin(resource, suspects_twin) : Create(resource, replicas_.First());
     });
-  });
+  };
+  LossCheck::Check check{resource.name, describe, nullptr, then};
+  // Records are compared at the first use, and after a reconnect or a failure.
+  if (!prepared_.contains(resource.request)) {
+    check.read = [=, this](uint64_t sequence, OnAnswer took) {
+      Send(GetMessage(resource, R"("seq":)" + std::to_string(sequence)), kRequestTimeout,
+           std::move(took));
+    };
+  }
+  losses_.Run(std::move(check));
 }
 
 // A twin is a stream with the same subjects behind a leaf link (jetstream_subjects.h). The first answer may be from a
@@ -189,7 +198,7 @@ void Calls::Created(const Resource& resource, const Answer& answer) {
     prepared_[resource.request] = {
         answer.replicas, resource.use.has_value() ? clock_.Now() + kSettingsAgeMax : kNever};
     refused_.erase(resource.name);
-    if (resource.use.has_value()) losses_.NoteStream(resource.name, answer.last_sequence);
+    if (resource.use.has_value()) losses_.NoteStream(resource, answer);
   }
   if (result.ok() && is_new && answer.clustered && answer.replicas == 1) {
     logger_.Log(LogLevel::kWarn,
@@ -239,8 +248,9 @@ void Calls::Send(const Request& request, Duration timeout, OnAnswer then) {
 void Calls::Ask(const CallPtr& call, Request request, OnAnswer then) {
   call->writing = request.writes;
   if (request.writes) {
-    then = [this, subject = request.subject, then = std::move(then)](const Answer& answer) {
-      if (answer.write.sequence != 0) losses_.NoteWrite(subject, answer.write.sequence);
+    then = [this, write = losses_.BeginWrite(request.subject, request.id, request.payload.size()),
+            then = std::move(then)](const Answer& answer) {
+      if (answer.write.sequence != 0 && !losses_.EndWrite(write, answer.write)) prepared_.clear();
       then(answer);
     };
   }
@@ -332,6 +342,7 @@ CallPtr Calls::Find(uint64_t id) const {
 
 void Calls::OnConnectionChanged() {
   connection_changed_ = clock_.Now();
+  if (client_.state().ok()) losses_.OnConnected();
   round_trip_.reset();
   batch_max_ = durable_limits::kBatchMax;
   prepared_.clear();

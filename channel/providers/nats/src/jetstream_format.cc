@@ -484,6 +484,7 @@ Answer ParseAnswer(std::string_view text) {
   answer.deliveries = Number(Field(Field(root, "delivered"), "consumer_seq"));
   if (const json::value& message = Field(root, "message"); message.is_object()) {
     answer.message = MessageOf(message);
+    absl::Base64Unescape(Text(Field(message, "hdrs")), &answer.headers);
   }
   return answer;
 }

@@ -21,6 +21,9 @@ std::string Token(std::string_view text);
 // Returns the tokens of a topic or, with `wildcards`, of a pattern.
 std::string Tokens(std::string_view levels, bool wildcards);
 
+// The ids that `quern restore` gives to records begin with this. A token has no colon.
+inline constexpr std::string_view kRestoredIdPrefix = "restored:";
+
 // A stream or a consumer, and the request that creates it.
 struct Resource {
   std::string name;
@@ -130,6 +133,7 @@ struct Answer {
   uint64_t batch_max = 0;              // of one pull from it; 0: any
   std::string unfit_setting;           // one with which it cannot serve a queue; empty: none
   StoredRecord message;                // that was requested by its sequence or subject
+  std::string headers;                 // of that
   std::vector<std::string> streams;    // a page of their sorted names
   uint64_t streams_total = 0;
 };

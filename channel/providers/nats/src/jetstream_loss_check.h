@@ -1,4 +1,4 @@
-// Compares a stream with what a StreamWitness knows of it, before the stream is used or created.
+// Compares a stream with what this store and a StreamWitness know of it, before the stream is used or created.
 //
 // For the client's loop.
 
@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "jetstream_format.h"
 #include "quern/channel/internal/stream_witness.h"
@@ -21,20 +22,38 @@ class LossCheck {
  public:
   using OnAnswer = std::function<void(const Answer&)>;
 
+  struct Check {
+    std::string stream;
+    std::function<void(OnAnswer)> describe;                 // requests the state of the stream
+    std::function<void(uint64_t sequence, OnAnswer)> read;  // a record; null: none is compared
+    OnAnswer then;
+  };
+
+  // A write, with the marks that were known when it was sent.
+  struct Write {
+    std::string stream;
+    uint64_t round = 0;
+    uint64_t reached = 0;
+    uint64_t id = 0;  // its digest; 0 if the record is not to be read again
+  };
+
   // Without a witness, it compares with what it has seen itself, and a loss lasts as long as this object.
   LossCheck(cluster::NatsClient& client, const Clock& clock,
             std::shared_ptr<durable::StreamWitness> witness);
 
-  // Calls `describe`, which requests the state of the stream. `then` gets that answer, or one with an error:
+  // Passes the state of the stream to `then`, or an answer with an error:
   //   DATA_LOSS    The stream has a loss that is not accepted.
-  //   UNAVAILABLE  The witness does not answer, or a loss is not certain yet.
-  void Run(const std::string& stream, std::function<void(OnAnswer)> describe, OnAnswer then);
+  //   UNAVAILABLE  The witness does not answer, a loss is not certain yet, or others may still report one.
+  void Run(Check check);
 
-  // Takes the subject of an acknowledged write, and its sequence.
-  void NoteWrite(const std::string& subject, uint64_t sequence);
+  Write BeginWrite(const std::string& subject, const std::string& id, size_t bytes) const;
+  // Takes the acknowledgement of a write. Returns false if it shows a loss.
+  bool EndWrite(const Write& write, const DurableWrite& stored);
 
-  // Takes a stream that was found or created, and its last sequence.
-  void NoteStream(const std::string& stream, uint64_t sequence);
+  // Takes the state of a stream that has passed Run(), or was created.
+  void NoteStream(const Resource& stream, const Answer& state);
+
+  void OnConnected();
 
   bool has_witness() const { return witness_ != nullptr; }
 
@@ -42,29 +61,34 @@ class LossCheck {
   void Close();
 
  private:
+  using Marks = durable::StreamMarks;
   struct Loop;
   struct Doubt {
-    uint64_t recalled = 0;
+    uint64_t lacks = 0;  // it is over when the stream has reached this sequence
     Time since;
     Time last_seen;
   };
 
   struct Seen {
-    uint64_t sequence = 0;
-    Status loss;
+    Marks marks;
+    Status loss;  // only without a witness
   };
 
-  void RunAlone(const std::string& stream, const std::function<void(OnAnswer)>& describe,
-                OnAnswer then);
-  Status Judge(const std::string& stream, uint64_t recalled, const Answer& found);
-  void NoteSequence(const std::string& stream, uint64_t sequence);
-  void NoteLoss(const std::string& stream, uint64_t recalled, const std::string& sign);
+  void Compare(const Check& check, const Marks& recalled, bool is_held);
+  void CompareRecords(const Check& check, const Answer& state, std::vector<Marks> left);
+  std::string SignOfLoss(const std::string& stream, const Marks& marks, const Answer& state) const;
+  void Suspect(const Check& check, const Marks& marks, const Answer& state,
+               const std::string& sign);
+  void Note(const std::string& stream, const Marks& marks);
+  void NoteLoss(const std::string& stream, uint64_t round, const std::string& sign);
 
   const Clock& clock_;
   const std::shared_ptr<durable::StreamWitness> witness_;
   const std::shared_ptr<Loop> loop_;  // shared with the callbacks of the witness
   std::map<std::string, Doubt> doubts_;
-  std::map<std::string, Seen> seen_;  // only without a witness
+  std::map<std::string, Seen> seen_;
+  bool was_connected_ = false;
+  Time held_until_ = Time::min();
 };
 
 }  // namespace quern::jetstream
