@@ -100,7 +100,8 @@ class DefaultCluster:
         before = [*self.machines.enter(machine), "--uts", "sh", "-c", DISGUISE, "sh", name or machine, os.fspath(boot_id), "env",
                   f"QUERN_CONTROL_PLANE={self.broker.url()}", f"QUERN_NODE={name or machine}", f"QUERN_KEY_FILE={folder}/keys",
                   f"QUERN_LISTEN={self._listen or self.machines.address(machine)}:7000", f"QUERN_DATA={folder / machine}",
-                  f"QUERN_ADMIN_LISTEN=unix:{folder}/{machine}.admin", "QUERN_WORKERS=2", *self._variables, *supervisor]
+                  f"QUERN_ADMIN_LISTEN=unix:{folder}/{machine}.admin", "QUERN_WORKERS=2", "QUERN_ALLOW_CLEAR_TEXT_CREDENTIALS=yes",
+                  *self._variables, *supervisor]
         program = os.fspath(pathlib.Path(self.stage.program).with_name("quern_owner_node"))
         self.nodes[machine] = self.stage.role("node", machine, f"folder={folder}", f"number={machine[1:]}", f"pause_ms={self._pause_ms}",
                                               *self._arguments, *arguments, before=before, program=program)

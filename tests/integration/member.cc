@@ -16,14 +16,21 @@ StatusOr<std::unique_ptr<cluster::ControlPlane>> ConnectTo(const Options& given,
   const std::string url = given.Text("url");
 #ifdef QUERN_FAULTS_WITH_ETCD
   if (url.starts_with("etcd:")) {
-    return cluster::EtcdControlPlane::Connect(
-        {.url = url, .cluster = name, .lease_ttl = lease, .logger = logger});
+    cluster::EtcdControlPlaneOptions etcd{
+        .url = url, .cluster = name, .lease_ttl = lease, .logger = logger};
+#ifndef QUERN_FAULTS_OLD_NODE
+    etcd.security.allow_clear_text = true;
+#endif
+    return cluster::EtcdControlPlane::Connect(etcd);
   }
 #endif
   cluster::NatsControlPlaneOptions options{
       .url = url, .cluster = name, .lease_ttl = lease, .logger = logger};
 #ifndef QUERN_FAULTS_FIRST_VERSION
   options.bucket = given.Text("bucket");
+#endif
+#ifndef QUERN_FAULTS_OLD_NODE
+  options.security.allow_clear_text = true;  // the namespaces reach nothing but each other
 #endif
   return cluster::NatsControlPlane::Connect(options);
 }

@@ -233,6 +233,21 @@ TEST_F(SafeDefaultsTest, ATokenOfNatsCrossesANetworkInClearTextOnlyOnRequest) {
   }
 }
 
+TEST_F(SafeDefaultsTest, AControlPlaneWithoutCredentialsNeedsTlsBeyondLoopbackToo) {
+  const auto server = cluster::NatsServer::Start({.data_folder = data_, .insecure = true}).value();
+  const std::string address = "0.0.0.0:" + std::to_string(server->port());
+  options_.allow_old_nats_server = true;
+
+  for (const std::string scheme : {"etcd://", "nats://"}) {
+    options_.control_plane = scheme + address;
+    EXPECT_THAT(ClusterNode::Start(options_).status().ToString(),
+                ::testing::AnyOf(HasSubstr("QUERN_ALLOW_CLEAR_TEXT_CREDENTIALS=yes"),
+                                 HasSubstr("built without")));
+  }
+  options_.insecure = true;
+  EXPECT_EQ(ClusterNode::Start(options_).status(), Status());
+}
+
 TEST_F(SafeDefaultsTest, OtherCredentialsDoNotCrossANetworkInClearText) {
   const std::string file = folder_.path() + "/secret";
   std::ofstream(file) << "key: sesame";

@@ -36,7 +36,7 @@ Usage: quern backup FILE [options]
 Examples
   quern backup shop.backup                with the QUERN_ variables of a node
   quern backup shop.backup --cluster shop --from /var/lib/shop
-  quern backup west.backup --cluster shop --datacenter west --from etcd://etcd-1
+  quern backup west.backup --cluster shop --datacenter west --from etcds://etcd-1
   quern backup global.backup --cluster shop --global --from postgres://db/shop --control-plane tls://nats-1
 
 The nodes may run: the states are those of one moment. On NATS that requires that no grain saves meanwhile.
@@ -63,7 +63,7 @@ Usage: quern migrate [options]
 
 Examples
   quern migrate --cluster shop --from nats://nats-1 --to postgres://db/shop
-  quern migrate --cluster shop --from /var/lib/shop --to etcd://etcd-1
+  quern migrate --cluster shop --from /var/lib/shop --to etcds://etcd-1
   quern migrate --cluster shop --global --from tls://old --to tls://new
   quern migrate --cluster shop --into-datacenter eu --from nats://nats-1
   quern migrate --cluster shop --into-region eu=eu-west,eu-north --from tls://global --to tls://eu --home 'account/DE*=eu-west'

@@ -57,13 +57,13 @@ Status CheckFiles(const EtcdSecurity& security, const EtcdUrl& url) {
 }
 
 Status CheckClearText(const EtcdSecurity& security, const EtcdUrl& url) {
-  const bool has_credentials = url.credentials || !security.credentials_file.empty();
-  if (!has_credentials || url.tls || security.allow_clear_text ||
+  if (url.tls || security.allow_clear_text ||
       std::ranges::all_of(url.endpoints, support::IsLoopbackHost, &EtcdEndpoint::host)) {
     return absl::OkStatus();
   }
   return absl::FailedPreconditionError(
-      "etcd:// would send the password to other machines in clear text: use etcds://, or accept "
+      "etcd:// would send state and passwords to other machines in clear text: use etcds://, or "
+      "accept "
       "that with QUERN_ALLOW_CLEAR_TEXT_CREDENTIALS=yes (EtcdSecurity::allow_clear_text)");
 }
 

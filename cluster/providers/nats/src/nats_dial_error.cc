@@ -148,10 +148,11 @@ Status ExplainFailedDial(const FailedDial& dial) {
                                     "for HTTP or WebSockets, or it waits for TLS (then set "
                                     "handshake_first: auto in the tls block of its configuration)");
     case NATS_SECURE_CONNECTION_WANTED:
-      if (dial.protects_credentials) {
+      if (dial.is_beyond_loopback) {
         return absl::PermissionDeniedError(
             dial.server +
-            " offers no TLS, so the credentials would cross the network in clear text: configure a "
+            " offers no TLS, so state and credentials would cross the network in clear text: "
+            "configure a "
             "certificate at the server, without allow_non_tls, or accept that with "
             "QUERN_ALLOW_CLEAR_TEXT_CREDENTIALS=yes (NatsSecurity::allow_clear_text)");
       }

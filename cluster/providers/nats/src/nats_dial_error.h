@@ -16,12 +16,12 @@ namespace quern::cluster {
 struct FailedDial {
   std::string server;  // host and port
   natsStatus status = NATS_OK;
-  std::string words;                  // of the client library
-  int alert = 0;                      // with which the server refused TLS (TlsWatch)
-  bool has_certificate = false;       // a client certificate was configured
-  std::string credentials = {};       // names those that were shown; empty: none
-  std::string refusal = {};           // the result of ReadRefusal()
-  bool protects_credentials = false;  // only they have demanded TLS
+  std::string words;                // of the client library
+  int alert = 0;                    // with which the server refused TLS (TlsWatch)
+  bool has_certificate = false;     // a client certificate was configured
+  std::string credentials = {};     // names those that were shown; empty: none
+  std::string refusal = {};         // the result of ReadRefusal()
+  bool is_beyond_loopback = false;  // and only that has demanded TLS
 };
 
 // Returns true if the server may have sent a reason that the client library has lost. It discards

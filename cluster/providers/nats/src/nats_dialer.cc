@@ -319,7 +319,7 @@ StatusOr<NatsLink> NatsDialer::DialAt(const support::NatsUrl& url, const std::st
                   .alert = attempt.alert,
                   .has_certificate = !security_.certificate_file.empty(),
                   .credentials = Credentials(),
-                  .protects_credentials = security.tls != security_.tls};
+                  .is_beyond_loopback = security.tls != security_.tls};
   // A refusal comes at once. A server that hangs is not waited for a second time.
   const bool prompt = clock_.Now() - began < std::chrono::milliseconds(kNatsDialTimeoutMs / 2);
   if (prompt && MayHideRefusal(dial)) dial.refusal = ReadRefusal(address, kNatsGreetingTimeout);
@@ -331,7 +331,7 @@ StatusOr<NatsLink> NatsDialer::DialAt(const support::NatsUrl& url, const std::st
 NatsSecurity NatsDialer::SecurityAt(const std::string& address) const {
   NatsSecurity security = security_;
   const bool has_tls = !security.ca_file.empty() || !security.certificate_file.empty();
-  security.tls |= !has_tls && !security.allow_clear_text && !Credentials().empty() &&
+  security.tls |= !has_tls && !security.allow_clear_text &&
                   !support::IsLoopbackHost(support::Url::Split(address).host);
   return security;
 }

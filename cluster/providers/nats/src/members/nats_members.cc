@@ -79,16 +79,15 @@ class NatsMembers::Impl {
     return url;
   }
   NatsSecurity security() const {
-    return certificates_ == nullptr ? NatsSecurity() : certificates_->security();
+    if (certificates_ != nullptr) return certificates_->security();
+    return {.allow_clear_text = options_.insecure};
   }
   const NatsServer* server() const { return server_.get(); }
 
  private:
   NatsClient::Options SystemLogin() const {
-    NatsSecurity own = security();
-    own.allow_clear_text = options_.insecure;
     return {.url = "nats://system:" + system_password_ + "@" + own_->address.HostAndPort(),
-            .security = std::move(own),
+            .security = security(),
             .logger = &NullLogger()};
   }
 

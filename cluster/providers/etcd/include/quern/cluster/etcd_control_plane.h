@@ -1,6 +1,6 @@
 // A ControlPlane on etcd 3.4 or later (docs/operate/etcd.md; ARCHITECTURE.md, D12).
 //
-//   auto plane = EtcdControlPlane::Connect({.url = "etcd://a:2379,b:2379", .cluster = "flights"});
+//   auto plane = EtcdControlPlane::Connect({.url = "etcds://a:2379,b:2379", .cluster = "flights"});
 //   if (!plane.ok()) return plane.status();
 //   (*plane)->Create(Table::kLease, key, bytes, 1s, [](CasResult r) { Report(r); });
 //
@@ -41,7 +41,7 @@ struct EtcdSecurity {
   std::string certificate_file = {};
   std::string private_key_file = {};
   std::string credentials_file = {};  // one line, USER:PASSWORD, if the url has none
-  // Sends credentials beyond loopback without TLS. Otherwise Connect() refuses that.
+  // Reaches servers beyond loopback without TLS. Otherwise Connect() refuses that.
   bool allow_clear_text = false;
 };
 
@@ -69,7 +69,7 @@ class EtcdControlPlane : public ControlPlane, public internal::Interruptions::So
   //                        certificate is not trusted. Returned once each endpoint has been tried.
   //   UNAVAILABLE          No endpoint answered within connect_timeout; the message has the reason
   //                        of each.
-  //   FAILED_PRECONDITION  The endpoints belong to different clusters of etcd; the credentials
+  //   FAILED_PRECONDITION  The endpoints belong to different clusters of etcd; the records
   //                        would cross a network in clear text; or TLS is needed, and Quern was
   //                        built without it.
   static StatusOr<std::unique_ptr<EtcdControlPlane>> Connect(EtcdControlPlaneOptions options);
