@@ -352,6 +352,14 @@ TEST_F(SafeDefaultsTest, AServiceUsesItsOwnNatsServerOnlyIfItNamesWhetherThatSyn
   options_.control_plane = server->url();
   const auto start = [](const auto& options) { return ClusterNode::Start(options).status(); };
   EXPECT_EQ(start(options_), Status()) << "it is no service";
+  ClusterNodeOptions distant = options_;
+  distant.control_plane.replace(distant.control_plane.find("127.0.0.1"), 9, "0.0.0.0");
+  distant.allow_clear_text_credentials = true;
+  ClusterNodeOptions in_container = options_;
+  in_container.listen = "192.0.2.1:0";  // no machine has it
+  in_container.insecure = true;
+  for (const ClusterNodeOptions& service : {distant, in_container})
+    EXPECT_THAT(start(service).ToString(), HasSubstr("QUERN_NATS_SYNCS_ALWAYS=yes"));
   options_ = Configure(0, nullptr, options_);
 
   EXPECT_THAT(start(options_).ToString(), HasSubstr("QUERN_NATS_SYNCS_ALWAYS=yes"));

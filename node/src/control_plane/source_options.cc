@@ -1,11 +1,15 @@
 #include "control_plane/source_options.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <string>
 
 #include "options/address_option.h"
+#include "options/control_plane_url.h"
 #include "options/origins.h"
 #include "quern/remoting/internal/address.h"
+#include "quern/support/ip_address.h"
+#include "quern/support/url.h"
 
 namespace quern::internal {
 namespace {
@@ -35,11 +39,36 @@ bool HasServicePort(const HttpOptions& http) {
          !address->IsLoopback() || address->port != 0;
 }
 
+bool IsBeyondLoopback(const std::string& listen) {
+  if (listen.empty()) return false;
+  const StatusOr<remoting::Address> address =
+      remoting::Address::Parse(CompleteAddress("", listen).value_or(""));
+  return address.ok() && address->kind != remoting::Address::Kind::kUnix && !address->IsLoopback();
+}
+
+bool NamesOtherMachine(const std::string& store) {
+  using Kind = ControlPlaneUrl::Kind;
+  const StatusOr<ControlPlaneUrl> url = ParseControlPlaneUrl("", store);
+  if (!url.ok() || (url->kind != Kind::kNats && url->kind != Kind::kEtcd)) return false;
+  return std::ranges::any_of(support::SplitUrlList(support::RemoveSecrets(url->address)),
+                             [](const std::string& server) {
+                               return !support::IsLoopbackHost(support::Url::Split(server).host);
+                             });
+}
+
+bool SpansMachines(const ClusterNodeOptions& options) {
+  return IsBeyondLoopback(options.listen) || IsBeyondLoopback(options.admin.listen) ||
+         NamesOtherMachine(options.control_plane) ||
+         NamesOtherMachine(options.global_control_plane) ||
+         NamesOtherMachine(options.region_state_store);
+}
+
 bool IsService(const ClusterNodeOptions& options) {
   // NOLINTNEXTLINE(concurrency-mt-unsafe): Quern sets no variable
   const bool has_systemd = options.notify_systemd && std::getenv("NOTIFY_SOCKET") != nullptr;
   return (options.origins != nullptr && options.origins->has_command_line) ||
-         !options.config_file.empty() || has_systemd || HasServicePort(options.http);
+         !options.config_file.empty() || has_systemd || HasServicePort(options.http) ||
+         SpansMachines(options);
 }
 
 // The check of a release saves nothing, and an old server has the same risk as one that does not sync.
