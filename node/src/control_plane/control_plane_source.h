@@ -58,8 +58,9 @@ class ControlPlaneSource {
     std::string region = {};         // for the store of a region
     bool allows_old_server = false;  // one that can lose acknowledged writes
     bool allows_memory = true;       // for acknowledged saves and durable queues
-    bool allows_clear_text = false;  // for credentials beyond loopback
+    bool allows_clear_text = false;  // beyond loopback
     bool trusts_nats_sync = true;    // of the user's own servers, or accepts its lack
+    bool allows_old_etcd = true;     // one that can lose acknowledged writes
 
     // Returns the namespace of its records.
     std::string Place() const {

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <atomic>
 #include <string>
 #include <utility>
 
@@ -44,7 +45,7 @@ class EtcdSource : public ControlPlaneSource {
   std::string ToString() const override { return shown_; }
 
  private:
-  StatusOr<std::unique_ptr<cluster::ControlPlane>> ConnectTo(const std::string& place) const {
+  StatusOr<std::unique_ptr<cluster::ControlPlane>> ConnectTo(const std::string& place) {
     const ControlPlaneFiles& files = options_.files;
     auto plane = EtcdControlPlane::Connect(
         {.url = url_,
@@ -58,14 +59,17 @@ class EtcdSource : public ControlPlaneSource {
                       .certificate_file = files.certificate,
                       .private_key_file = files.private_key,
                       .credentials_file = files.credentials,
-                      .allow_clear_text = options_.allows_clear_text}});
+                      .allow_clear_text = options_.allows_clear_text},
+         .refuses_old_servers = !options_.allows_old_etcd && !has_connected_});
     if (!plane.ok()) return WithOptionNames(plane.status(), options_.option);
+    has_connected_ = true;
     return *std::move(plane);
   }
 
   const Options options_;
   const std::string url_;
   const std::string shown_;
+  std::atomic<bool> has_connected_{false};
   ServerStates states_;
 };
 

@@ -102,7 +102,9 @@ ControlPlaneSource::Options SourceOptionsOf(const ClusterNodeOptions& options, L
           .allows_old_server = options.allow_old_nats_server,
           .allows_memory = options.allow_memory_store || !IsService(options),
           .allows_clear_text = options.insecure || options.allow_clear_text_credentials,
-          .trusts_nats_sync = TrustsNatsSync(options)};
+          .trusts_nats_sync = TrustsNatsSync(options),
+          .allows_old_etcd =
+              options.allow_unsynced_database || options.check_release || !IsService(options)};
 }
 
 ControlPlaneSource::Options GlobalSourceOptionsOf(const ClusterNodeOptions& options, Logger& logger,

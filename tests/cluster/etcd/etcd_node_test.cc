@@ -2,14 +2,19 @@
 
 #include <signal.h>
 
+#include <filesystem>
+#include <fstream>
 #include <set>
+#include <sstream>
 #include <string>
 
+#include <absl/strings/str_replace.h>
 #include <gmock/gmock.h>
 
 #include "etcd_test_cluster.h"
 #include "quern/cluster_client.h"
 #include "quern/cluster_node.h"
+#include "quern/config.h"
 #include "quern/quern.h"
 
 namespace quern::cluster {
@@ -62,6 +67,41 @@ TEST_F(EtcdNodeTest, StateOutlivesItsNodesAndAClientReachesIt) {
       ClusterClient::Connect({.cluster = "shop", .nodes = {node->Members().at(0).address}}).value();
 
   EXPECT_EQ(Append(*client, "a", 3).value(), 5);
+}
+
+// Writes a copy of the program etcd that has the text of another version, and returns its path.
+std::string OldEtcdIn(const std::string& folder) {
+  std::string path;
+  std::string version;
+  TestChild({"which", "etcd"}, {std::string("PATH=") + std::getenv("PATH")}).ReadLine(path);
+  TestChild({"etcd", "--version"}).ReadLine(version);
+  version.erase(0, version.rfind(' ') + 1);
+  std::ostringstream program;
+  program << std::ifstream(path).rdbuf();
+  const std::string old = version.substr(0, 4) + std::string(version.size() - 4, '0');
+  std::ofstream(path = folder + "/etcd") << absl::StrReplaceAll(program.str(), {{version, old}});
+  std::filesystem::permissions(path, std::filesystem::perms::owner_all);
+  return version < "3.6" ? path : "";
+}
+
+TEST_F(EtcdNodeTest, AServiceRefusesAVersionThatCanLoseWritesUnlessItNamesThat) {
+  ClusterNodeOptions options = Configure(0, nullptr, Options());
+  EXPECT_EQ(ClusterNode::Start(options).status(), Status());
+  const std::string program = OldEtcdIn(etcd_.folder());
+  if (program.empty()) GTEST_SKIP() << "no release of this series loses writes";
+  const ReservedPort client;
+  const ReservedPort peer;
+  const TestChild old({program, "--data-dir=" + etcd_.folder() + "/old",
+                       "--listen-client-urls=http://" + client.address(),
+                       "--advertise-client-urls=http://" + client.address(),
+                       "--listen-peer-urls=http://" + peer.address()},
+                      {}, etcd_.folder() + "/old.log");
+  options.control_plane = "etcd://" + client.address();
+
+  EXPECT_THAT(ClusterNode::Start(options).status().ToString(),
+              HasSubstr("can lose acknowledged writes"));
+  options.allow_unsynced_database = true;
+  EXPECT_EQ(ClusterNode::Start(options).status(), Status());
 }
 
 TEST_F(EtcdNodeTest, AStateAboveTheRequestSizeIsRefusedWithBothSizes) {

@@ -125,6 +125,8 @@ class EtcdControlPlane::Session {
     return CheckOneEtcdCluster(link_.options(), first_address_, first_cluster_id_);
   }
 
+  Status CheckVersions() const { return CheckEtcdVersions(link_.options()); }
+
   void Close() {
     io_->Run([this] {
       for (const auto& watch : std::exchange(watches_, {})) watch->Stop();
@@ -251,6 +253,8 @@ StatusOr<std::unique_ptr<EtcdControlPlane>> EtcdControlPlane::Connect(
   std::unique_ptr<EtcdControlPlane> plane(
       new EtcdControlPlane(std::make_unique<Session>(options, *url, *std::move(io))));
   if (Status opened = plane->session_->Open(options.connect_timeout); !opened.ok()) return opened;
+  const Status current = options.refuses_old_servers ? plane->session_->CheckVersions() : Status();
+  if (!current.ok()) return current;
   return plane;
 }
 

@@ -59,6 +59,9 @@ struct EtcdControlPlaneOptions {
   Duration endpoint_timeout = std::chrono::seconds(2);
   Logger* logger = nullptr;  // null: warnings and errors to standard error
   EtcdSecurity security = {};
+  // Connect() fails with FAILED_PRECONDITION if an endpoint is older than 3.4.21 or 3.5.5, because a crash of such a
+  // server can lose acknowledged writes.
+  bool refuses_old_servers = false;
 };
 
 class EtcdControlPlane : public ControlPlane, public internal::Interruptions::Source {
