@@ -38,7 +38,7 @@ if(TARGET quern_node)
   target_include_directories(quern_datacenters_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
   quern_cc_test(
     NAME quern_changed_homes_test
-    SRCS changed_homes_test.cc namesakes_test.cc
+    SRCS changed_homes_test.cc left_json_test.cc namesakes_test.cc
     DEPS quern::node quern::control_plane_embedded absl::synchronization
     LABELS integration
     TIMEOUT 120)

@@ -17,13 +17,13 @@ Status CutOff(const GrainId& id) {
                     Reason::kStorageUnavailable);
 }
 
-Status EventsStayBehind(const GrainId& id) {
+Status HistoryStaysBehind(const GrainId& id) {
   return absl::FailedPreconditionError(
       "claim " + id.ToString() +
-      ": the grain has become global, but its events are in the store of the datacenter: give it "
-      "its "
-      "former home, or stop the nodes and call CopyStates(own, global, {.kind = \"" +
-      id.kind + "\"}) (docs/use/history.md)");
+      ": the grain has become global, but its events or JSON are in the store of the datacenter: "
+      "give it "
+      "its former home, or stop the nodes, call CopyStates(own, global, {.kind = \"" +
+      id.kind + "\"}) and delete those states in the datacenter (docs/use/history.md)");
 }
 
 Status RowsStayBehind(const GrainId& id, size_t bytes) {
@@ -149,8 +149,11 @@ void HomeClaim::Adopt(Step next) {
   if (request_.id.kind == quern::internal::kStoreKind) return next();  // each store has its own
   const auto claimed = [this, next](const ClaimedState& state) {
     HomeRecord former = HomeRecord::Decode(state.exists, state.snapshot);
-    if (quern::internal::HasEvents(former.snapshot))
-      return request_.done(EventsStayBehind(request_.id));
+    // A claim does not return the JSON, and without it neither a query nor a unique index would know the grain.
+    const bool has_json =
+        request_.keeps_json && former.content == HomeRecord::Content::kState && !former.moved;
+    if (has_json || quern::internal::HasEvents(former.snapshot))
+      return request_.done(HistoryStaysBehind(request_.id));
     if (former.content == HomeRecord::Content::kState) {
       record_.content = former.content;
       record_.snapshot = std::move(former.snapshot);

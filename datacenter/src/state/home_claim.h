@@ -23,6 +23,7 @@ class HomeClaim : public std::enable_shared_from_this<HomeClaim> {
     Epoch epoch;
     Time deadline;
     std::function<void(StatusOr<ClaimedState>)> done;
+    bool keeps_json = false;  // as in the options of its kind
   };
 
   HomeClaim(StateContext& context, Mirror& mirror, Request request)

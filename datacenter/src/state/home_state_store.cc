@@ -6,6 +6,7 @@
 
 #include "quern/cluster/internal/store_guards.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/encoded_target.h"
 #include "quern/runtime/internal/history_tables.h"
 #include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/system_access.h"
@@ -107,13 +108,14 @@ class HomeStateStore::Impl final : public HistoryStore {
  private:
   Status AdmittedBy(StateStore& store, const GrainPlacement& placement) const;
   bool IsMirrored(std::string_view kind) const;
+  bool KeepsJson(std::string_view kind) const;
   void WriteChecked(const StateClaim& claim, HomeRecord record, Duration timeout, Saved done);
   void ClaimOwn(const GrainId& id, const Epoch& epoch, Duration timeout, Claimed done);
   void ComeBack(const ClaimedState& state, Time deadline, const Claimed& done);
   void GrantUnlessLost(const ClaimedState& state, Time deadline, const Claimed& done) const;
 
   const HomeStateStoreOptions options_;
-  std::atomic<const System*> system_{nullptr};
+  std::atomic<System*> system_{nullptr};
   std::shared_ptr<MirrorMetrics> metrics_;  // shared with the System, which may end before or after
   std::optional<StateContext> context_;
   std::optional<Mirror> mirror_;
@@ -164,6 +166,13 @@ bool HomeStateStore::Impl::IsMirrored(std::string_view kind) const {
   return placement != nullptr && placement->home_state == HomeState::kMirrored;
 }
 
+bool HomeStateStore::Impl::KeepsJson(std::string_view kind) const {
+  System* const system = system_;
+  const GrainOptions* const hosted =
+      system == nullptr ? nullptr : quern::internal::EncodedTarget::OptionsOfKind(*system, kind);
+  return hosted != nullptr && hosted->keep_json;
+}
+
 void HomeStateStore::Impl::Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
                                  Claimed done) {
   if (!context_.has_value()) return own().Claim(id, WithoutTerm(epoch), timeout, std::move(done));
@@ -172,9 +181,10 @@ void HomeStateStore::Impl::Claim(const GrainId& id, const Epoch& epoch, Duration
     if (state.ok()) former_wake_ups_->OnClaimed(*state);
     done(std::move(state));
   };
-  const auto claim = std::make_shared<HomeClaim>(
-      *context_, *mirror_,
-      HomeClaim::Request{id, epoch, TimeAfter(context_->Now(), timeout), std::move(granted)});
+  const auto claim =
+      std::make_shared<HomeClaim>(*context_, *mirror_,
+                                  HomeClaim::Request{id, epoch, TimeAfter(context_->Now(), timeout),
+                                                     std::move(granted), KeepsJson(id.kind)});
   context_->executor->Post([claim, mirrored = IsMirrored(id.kind)] {
     mirrored ? claim->StartMirrored() : claim->StartGlobal();
   });

@@ -102,6 +102,7 @@ HomeCheck::HomeCheck(const ClusterNodeOptions& options, cluster::ControlPlane& g
     const GrainOptions* const hosted = EncodedTarget::OptionsOfKind(system, kind);
     if (hosted == nullptr || hosted->stateless_workers > 0 || !HasOwnHome(kind)) continue;
     scopes_[kind] = StoredNameOf(hosted->placement.scope);
+    if (hosted->keep_json) with_json_.insert(kind);
   }
 }
 
@@ -227,7 +228,8 @@ Status HomeCheck::CompareGrains(const std::string& name, Kind& kind, HomeNote& n
   const std::string& own = options_.datacenter;
   const bool is_settled = std::ranges::count(next.settled, own) > 0;
   const bool changes_scope = kind.note.has_value() && kind.note->scope != next.scope;
-  KindHomes homes({name, options_.home, next.scope, own, is_alone_, is_settled, changes_scope},
+  KindHomes homes({name, options_.home, next.scope, own, is_alone_, is_settled, changes_scope,
+                   with_json_.contains(name)},
                   stores_, kind.claims, changes);
   homes.CompareClaims();
   if (!next.left_in.empty() && next.left_in != own) {

@@ -79,6 +79,7 @@ class HomeCheck {
   cluster::ControlPlane& global_;
   const HomeStores stores_;
   std::map<std::string, std::string> scopes_;  // of the kinds that this node hosts
+  std::set<std::string> with_json_;            // among those
   bool is_alone_ = true;                       // no record names another datacenter
 };
 

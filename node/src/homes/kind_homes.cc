@@ -59,7 +59,7 @@ Status KindHomes::CompareStates() {
   std::set<std::string> left(now_global.begin(), now_global.end());
   Status listed = stores_.global(program_.kind, [&](const StoredState& state) {
     const Content content = FactsOf(state).content;
-    if (content != Content::kNeverSaved) left.erase(state.id.key);
+    if (content != Content::kNeverSaved && !program_.keeps_json) left.erase(state.id.key);
     if (content == Content::kState && !claims_.contains(state.id.key))
       CompareGlobalState(state.id.key);
     return absl::OkStatus();
@@ -111,7 +111,9 @@ void KindHomes::OnLeftState(const std::string& key, bool is_changing) {
   if (claim.left_behind && program_.is_settled) return;  // an operator has accepted it
   if (claim.home.empty()) claim.home = program_.datacenter;
   claim.left_behind = true;
-  if (is_changing || (program_.is_alone && claim.home == program_.datacenter)) {
+  if (program_.keeps_json && !is_changing) {
+    AddLeftJson(key);
+  } else if (is_changing || (program_.is_alone && claim.home == program_.datacenter)) {
     has_left_states_ = true;
   } else {
     AddLeft(key, program_.datacenter);
@@ -155,6 +157,17 @@ void KindHomes::AddLeft(const std::string& key, const std::string& datacenter) {
            ", so it would start empty in another datacenter. Stop all nodes, and copy it with "
            "CopyStates(own, global, {.kind = \"" +
            id.kind + "\"})";
+  });
+}
+
+void KindHomes::AddLeftJson(const std::string& key) {
+  const GrainId id(program_.kind, key);
+  changes_.Add(id, "JSON in " + program_.datacenter, [&] {
+    return id.ToString() + " is global, but the store of " + program_.datacenter +
+           " has a state of it, which would mislead queries and unique fields. Stop all nodes, "
+           "call "
+           "CopyStates(own, global, {.kind = \"" +
+           id.kind + "\"}), and remove those states from the datacenter with DeleteState()";
   });
 }
 

@@ -39,6 +39,8 @@ class KindHomes {
     bool is_alone;    // no other datacenter has run
     bool is_settled;  // as HomeNote::settled
     bool changes_scope;
+    bool
+        keeps_json;  // then no state is taken over, and queries would find one that was only copied
   };
 
   // `claims` become those of the program, as they are stored once its changes are accepted.
@@ -71,6 +73,7 @@ class KindHomes {
   void OnLeftState(const std::string& key, bool is_changing);
   void AddMove(const std::string& key, const std::string& from, const ClaimRecord& to);
   void AddLeft(const std::string& key, const std::string& datacenter);
+  void AddLeftJson(const std::string& key);
   void Rewrite(const std::string& key, const ClaimRecord& claim);
 
   const Program program_;
