@@ -144,18 +144,20 @@ Status ChangeParked(const Call& call, const v1::ParkedChangeRequest& request,
   return absl::OkStatus();
 }
 
-// Only the nodes of a drained datacenter reach its queues.
+// Only the nodes of a drained datacenter reach its queues and its log.
 void AddJobsLeft(LocalNode& node, v1::OverviewResponse& overview) {
   const std::string& own = node.facts.datacenter;
   const auto is_drained = [&](const auto& known) { return known.id == own && known.drained; };
   if (own.empty() || std::ranges::none_of(node.host.membership().datacenters, is_drained)) return;
   const auto counts = node.system.Service<Parking>().CountUnfinished(kJobsLeftPatience);
-  if (counts.ok() && counts->empty()) return;
+  const std::vector<std::string> names = node.system.Service<Parking>().NamesWithUnread();
+  if (counts.ok() && counts->empty() && names.empty()) return;
   v1::Problem& problem = *overview.add_problems();
   problem.set_severity(v1::Problem::WARNING);
   problem.set_id("jobs_left");
   problem.set_advice(
-      "Before you retire the datacenter, let its workers finish the jobs, and replay or discard "
+      "Before you retire the datacenter, let its workers finish the jobs, let its subscriptions "
+      "read on or drop them, and replay or discard "
       "what is parked. See: quern parked");
   if (!counts.ok()) {
     return problem.set_text(
@@ -163,11 +165,14 @@ void AddJobsLeft(LocalNode& node, v1::OverviewResponse& overview) {
   }
   std::vector<std::string> queues;
   for (const auto& [queue, count] : *counts) {
-    if (queues.size() == kJobsLeftQueuesMax) {
-      queues.emplace_back("and more");
-      break;
-    }
     queues.push_back(absl::StrCat(count, " in ", durable::Quote(queue)));
+  }
+  for (const std::string& name : names) {
+    queues.push_back("unread messages of the subscription " + durable::Quote(name));
+  }
+  if (queues.size() > kJobsLeftQueuesMax) {
+    queues.resize(kJobsLeftQueuesMax);
+    queues.emplace_back("and more");
   }
   problem.set_text(absl::StrCat(own,
                                 " keeps jobs or parked messages, which a drain does not move: ",

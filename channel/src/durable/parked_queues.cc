@@ -1,6 +1,7 @@
 #include "durable/parked_queues.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "durable/store_link.h"
@@ -10,6 +11,8 @@
 
 namespace quern::durable {
 namespace {
+
+constexpr char kLogOfTopics[] = "topics";  // the default of Topics::SetDurableStore()
 
 Status NoStoreToParkIn() {
   return absl::FailedPreconditionError(
@@ -82,12 +85,13 @@ StatusOr<std::map<std::string, QueueDepth>> ParkedQueues::CountNow(Duration pati
   {
     const absl::MutexLock lock(&mutex_);
     next_count_ = Time::min();
+    wants_unread_ = true;
   }
   BeginCount();
   AwaitCount(patience);
   {
     const absl::MutexLock lock(&mutex_);
-    if (counted_at_ < context_.Now() - durable_limits::kParkedCountInterval) {
+    if (std::min(counted_at_, unread_at_) < context_.Now() - durable_limits::kParkedCountInterval) {
       return absl::DeadlineExceededError("the durable store has not answered yet");
     }
     if (!counted_status_.ok()) return counted_status_;
@@ -112,14 +116,17 @@ std::map<std::string, QueueDepth> ParkedQueues::Depths() const {
 bool ParkedQueues::BeginCount() {
   const std::shared_ptr<DurableStore> open = store();
   std::map<std::string, Queue> queues;
+  bool finds_unread = false;
   {
     const absl::MutexLock lock(&mutex_);
     if (open == nullptr || counting_ != 0 || context_.Now() < next_count_) return false;
     next_count_ = TimeAfter(context_.Now(), durable_limits::kParkedCountInterval);
     queues = queues_;
     std::erase_if(queues, [](const auto& entry) { return !entry.second.is_open; });
-    counting_ = queues.size() + 1;
+    finds_unread = std::exchange(wants_unread_, false);
+    counting_ = queues.size() + (finds_unread ? 2 : 1);
   }
+  if (finds_unread) FindUnread(open);
   List(*open, durable_limits::kCallTimeout,
        [self = shared_from_this()](const Status& listed) { self->EndCall(listed); });
   for (const auto& entry : queues) {
@@ -129,6 +136,42 @@ bool ParkedQueues::BeginCount() {
                 });
   }
   return true;
+}
+
+// A listing would create a log that is missing. The store outlives its callbacks, which must not own it.
+void ParkedQueues::FindUnread(const std::shared_ptr<DurableStore>& store) {
+  const auto listed = std::bind_front(&ParkedQueues::OnLogListed, shared_from_this());
+  store->Peek({.name = kLogOfTopics, .pattern = ">", .count = 1}, durable_limits::kCallTimeout,
+              [open = store.get(), listed](const StatusOr<std::vector<StoredRecord>>& any) {
+                if (any.ok() && any->empty()) return listed(StoreListing());
+                if (!any.ok() && !absl::IsUnimplemented(any.status())) return listed(any.status());
+                open->List({.log = {kLogOfTopics},
+                            .saved_after = WallTime::min(),
+                            .any_lag = true,
+                            .only_reads = true},
+                           durable_limits::kCallTimeout, listed);
+              });
+}
+
+// A dropped name has the position 0, and the notes of names lie beyond the end.
+void ParkedQueues::OnLogListed(const StatusOr<StoreListing>& listing) {
+  {
+    const absl::MutexLock lock(&mutex_);
+    if (!stopped_) unread_at_ = context_.Now();
+    if (listing.ok()) {
+      unread_.clear();
+      for (const LogPosition& position : listing->positions) {
+        if (position.next != 0 && std::max(position.unread, listing->first) < listing->end)
+          unread_.push_back(position.subscriber);
+      }
+    }
+  }
+  EndCall(absl::IsUnimplemented(listing.status()) ? absl::OkStatus() : listing.status());
+}
+
+std::vector<std::string> ParkedQueues::NamesWithUnread() const {
+  const absl::MutexLock lock(&mutex_);
+  return unread_;
 }
 
 // The last number stays while the store is unavailable, so that an alert does not end.

@@ -44,6 +44,7 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   std::map<std::string, QueueDepth> Count(Duration patience);
   Status Discover(Duration timeout);
   StatusOr<std::map<std::string, QueueDepth>> CountNow(Duration patience);
+  std::vector<std::string> NamesWithUnread() const;
   void Add(const ParkedLetter& letter, int tries, const Status& why, const Route::Done& done);
 
   // Returns a view of one of Names().
@@ -80,6 +81,9 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   // Replaces the queues that are not open by those of the store that are not empty.
   void List(DurableStore& store, Duration timeout, const Route::Done& done);
   void OnListed(const std::vector<ListedQueue>& listed);
+  // Looks for unread messages of topics, as one call of a count.
+  void FindUnread(const std::shared_ptr<DurableStore>& store);
+  void OnLogListed(const StatusOr<StoreListing>& listing);
   void OnAdded(const std::string& source, const std::string& why, const Status& added);
 
   const channel::WaitContext context_;
@@ -91,9 +95,12 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   std::map<std::string, Queue> queues_ ABSL_GUARDED_BY(mutex_);
   size_t counting_ ABSL_GUARDED_BY(mutex_) = 0;  // calls of the store
   Time next_count_ ABSL_GUARDED_BY(mutex_) = Time::min();
-  Status counting_status_ ABSL_GUARDED_BY(mutex_);         // of the count under way
-  Status counted_status_ ABSL_GUARDED_BY(mutex_);          // of the last one that has ended
-  Time counted_at_ ABSL_GUARDED_BY(mutex_) = Time::min();  // its end
+  Status counting_status_ ABSL_GUARDED_BY(mutex_);           // of the count under way
+  Status counted_status_ ABSL_GUARDED_BY(mutex_);            // of the last one that has ended
+  Time counted_at_ ABSL_GUARDED_BY(mutex_) = Time::min();    // its end
+  bool wants_unread_ ABSL_GUARDED_BY(mutex_) = false;        // from the next count
+  std::vector<std::string> unread_ ABSL_GUARDED_BY(mutex_);  // names of subscriptions
+  Time unread_at_ ABSL_GUARDED_BY(mutex_) = Time::min();
   Throttle successes_ ABSL_GUARDED_BY(mutex_);
   Throttle failures_ ABSL_GUARDED_BY(mutex_);
   bool has_store_ ABSL_GUARDED_BY(mutex_) = false;

@@ -192,6 +192,8 @@ StatusOr<std::map<std::string, uint64_t>> Parking::CountUnfinished(Duration pati
   return counts;
 }
 
+std::vector<std::string> Parking::NamesWithUnread() const { return queues_->NamesWithUnread(); }
+
 std::vector<std::string> Parking::Queues() const { return queues_->Names(); }
 
 std::map<std::string, uint64_t> Parking::Count(Duration patience) const {

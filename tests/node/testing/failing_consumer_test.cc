@@ -158,6 +158,23 @@ TEST_F(FailingConsumerTest, ADurableTopicLosesNoValueThatCannotBeCopied) {
   EXPECT_THAT(RowsAfterTheOutage(), ElementsAre(1, 2, 3));
 }
 
+TEST_F(FailingConsumerTest, ASubscriptionIsUnfinishedUntilItHasReadItsTopics) {
+  auto& parking = system_.Service<durable::Parking>();
+  const auto unread = [&] {
+    EXPECT_THAT(parking.CountUnfinished(1s), IsOk());
+    return parking.NamesWithUnread();
+  };
+  ASSERT_THAT(system_.topics().Subscribe<Row>("rows", writer_, {.name = "writer"}), IsOk());
+  ASSERT_THAT(system_.topics().Publish("other", Row{1}, {.durable = true}).status(), IsOk());
+  EXPECT_THAT(unread(), ElementsAre());
+
+  ASSERT_THAT(system_.topics().Publish("rows", Row{1}, {.durable = true}).status(), IsOk());
+
+  EXPECT_THAT(unread(), ElementsAre("writer"));
+  ASSERT_THAT(RowsAfterTheOutage(), ElementsAre(1));
+  EXPECT_THAT(unread(), ElementsAre());
+}
+
 TEST_F(FailingConsumerTest, ADurableChannelParksItsJobsAndLosesNothing) {
   constexpr DeliveryMode kDurable = DeliveryMode::kDurable;
   const auto feed =

@@ -114,6 +114,8 @@ class Parking final : public SystemService {
   // Returns the number of jobs and parked messages per queue that has any. Waits. Fails unless a count of
   // all queues has succeeded within kParkedCountInterval.
   StatusOr<std::map<std::string, uint64_t>> CountUnfinished(Duration patience) const;
+  // Returns the named subscriptions that had unread messages at that count.
+  std::vector<std::string> NamesWithUnread() const;
 
   // Returns up to `count` messages of a queue, and at most kBatchMax, from the sequence `from` on. Waits.
   StatusOr<std::vector<ParkedEntry>> List(const std::string& queue, uint64_t from, size_t count,
