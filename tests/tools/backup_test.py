@@ -4,6 +4,7 @@ import gzip
 import os
 import pathlib
 import re
+import threading
 import unittest
 
 from backup_harness import ACCOUNTS, BACKUPS, OLD_EXPORT, PASSWORD, SERVERS, BackupTest, ask_jetstream, limit_files, states_in
@@ -42,6 +43,27 @@ class LiveTest(BackupTest):
 
     def test_backups_of_etcd_balance_under_transfers(self):
         self.assert_backups_balance(SERVERS.etcd())
+
+    def test_a_job_that_may_be_missing_refuses_a_backup_unless_the_file_may_say_so(self):
+        backup = ("backup", self.file, "--from", SERVERS.postgres(), "--control-plane", SERVERS.nats())
+        ends = threading.Event()
+
+        def work():
+            while not ends.is_set():
+                bank.do("send", 1)
+                bank.do("take", 1)
+
+        with self.bank(SERVERS.postgres(), CONTROL_PLANE=SERVERS.nats()) as bank:
+            bank.do("open", ACCOUNTS)
+            (worker := threading.Thread(target=work)).start()
+            try:
+                until("a refusal", lambda: "a job was sent and finished" in run(*backup, env=self.variables).stderr)
+                until("a warning", lambda: "not those of one moment" in self.quern(*backup, "--allow-inconsistent"))
+            finally:
+                ends.set()
+                worker.join()
+
+        self.assertNotIn("warning", self.quern(*backup))
 
     def test_nats_is_refused_under_transfers_unless_the_file_may_say_that_it_is_inconsistent(self):
         nats = SERVERS.nats()

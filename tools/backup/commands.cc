@@ -128,7 +128,8 @@ void ReportTransfer(const std::string& done, const ClusterData& data,
                     const BackupContents& contents) {
   std::cout << Printable(done + ", for " + data.access.owner.ToString()) << ".\n";
   if (contents.one_moment) return;
-  std::cerr << "quern: warning: grains saved during the backup, so its states are not those of one "
+  std::cerr << "quern: warning: grains saved or jobs ended during the backup, so its records are "
+               "not those of one "
                "moment, and may disagree\n";
 }
 
@@ -354,7 +355,8 @@ int RunBackup(std::vector<std::string> arguments) {
   line.Add("FILE", &path);
   line.Add("--from", "STORE", kStoreHelp, &store);
   line.Add("--allow-inconsistent",
-           "on NATS, accepts states of different moments; for a new FILE, also a store that has "
+           "on NATS, accepts states and jobs of different moments; for a new FILE, also a store "
+           "that has "
            "lost state",
            &allows_inconsistent);
   cluster.AddTo(line);

@@ -67,8 +67,11 @@ class NatsQueues final : public Queues {
   NatsQueues(JetStreamApi& api, std::string place) : api_(api), place_(std::move(place)) {}
 
   Status ReadNew(RecordBackup which, const RecordVisitor& visit) override {
+    missed_jobs_ = 0;
     return ForEachStream(which, [&](NatsStream& stream) { return Read(which, stream, visit); });
   }
+
+  uint64_t missed_jobs() const override { return missed_jobs_; }
 
   StatusOr<size_t> Count(RecordBackup which) override {
     size_t messages = 0;
@@ -155,8 +158,12 @@ class NatsQueues final : public Queues {
     }
     for (uint64_t& next = entry->second; status.ok() && next <= info->last;) {
       StatusOr<NatsStream::Message> message = stream.Next(next);
-      if (!message.ok()) return absl::IsNotFound(message.status()) ? status : message.status();
-      next = message->sequence + 1;
+      if (!message.ok() && !absl::IsNotFound(message.status())) return message.status();
+      const uint64_t found = message.ok() ? message->sequence : info->last + 1;
+      if (is_queue) missed_jobs_ += found - next;
+      next = found;
+      if (!message.ok()) break;
+      ++next;
       StoredState part =
           Part(is_queue ? kJobPart : kMessagePart, is_queue ? stream.name() : message->subject,
                std::move(message->payload));
@@ -188,6 +195,7 @@ class NatsQueues final : public Queues {
   JetStreamApi& api_;
   const std::string place_;
   std::map<std::string, uint64_t> next_;  // per stream, the first sequence that was not read
+  uint64_t missed_jobs_ = 0;
   std::map<std::string, Target> targets_;
 };
 

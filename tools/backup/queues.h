@@ -26,6 +26,9 @@ class Queues {
   // jobs and the messages of logs that an earlier call has shown, and takes no job.
   virtual Status ReadNew(RecordBackup which, const RecordVisitor& visit) = 0;
 
+  // Returns the number of jobs that the last ReadNew() has found to be sent and finished since the one before.
+  virtual uint64_t missed_jobs() const = 0;
+
   // Returns the number of messages in the streams of a class.
   virtual StatusOr<size_t> Count(RecordBackup which) = 0;
 

@@ -1,6 +1,7 @@
 #include "tools/backup/transfer.h"
 
 #include <iostream>
+#include <utility>
 
 #include "quern/cluster/internal/restore_note.h"
 #include "quern/runtime/internal/description_place.h"
@@ -73,24 +74,63 @@ Status CheckPlaneIsNamed(const ClusterData& data, const OpenData& from) {
       "--control-plane, or add --states-only");
 }
 
-// Jobs are read before and after the states. So a job that waited at their moment is missed only if it was
-// both sent and finished between the two reads. Homes follow, because a grain has one before its state.
+// Reads the jobs directly before and after the moment of the states. A job that waits at that moment is missed only
+// if it is both sent and finished between the two reads, which leaves a gap in the sequences of its queue.
+class JobsOfMoment {
+ public:
+  // `queues` may be null.
+  JobsOfMoment(Queues* queues, bool must_agree, const RecordVisitor& visit)
+      : queues_(queues), must_agree_(must_agree), visit_(visit) {}
+
+  // The second read takes the jobs that have arrived during a long first one.
+  Status ReadBefore(RecordBackup others) {
+    Status read = ReadAll(others);
+    return read.ok() && queues_ != nullptr ? queues_->ReadNew(RecordBackup::kQueue, visit_) : read;
+  }
+
+  // Only the first call reads.
+  Status ReadAfter() {
+    if (queues_ == nullptr || std::exchange(has_read_after_, true)) return absl::OkStatus();
+    if (Status read = queues_->ReadNew(RecordBackup::kQueue, visit_); !read.ok()) return read;
+    is_complete_ = queues_->missed_jobs() == 0;
+    if (is_complete_ || !must_agree_) return absl::OkStatus();
+    return absl::AbortedError(
+        "a job was sent and finished around the snapshot of the states, so the backup could lack "
+        "both the job "
+        "and its effect: try again, stop the senders, or use quern backup --allow-inconsistent");
+  }
+
+  // Reads the new jobs, and the streams of another class.
+  Status ReadAll(RecordBackup others) {
+    if (queues_ == nullptr) return absl::OkStatus();
+    const Status read = queues_->ReadNew(RecordBackup::kQueue, visit_);
+    return read.ok() ? queues_->ReadNew(others, visit_) : read;
+  }
+
+  bool is_complete() const { return is_complete_; }
+
+ private:
+  Queues* const queues_;
+  const bool must_agree_;
+  const RecordVisitor& visit_;
+  bool has_read_after_ = false;
+  bool is_complete_ = true;
+};
+
+// The first record shows that the store has taken its snapshot. Homes follow, because a grain has one before its state.
 // Positions precede the states and logs follow them, so a subscriber may repeat a message, but skips none.
 Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agree,
                    const RecordVisitor& visit) {
   const StoreOwner& owner = data.access.owner;
   PlaneStore* const plane = data.states_only ? nullptr : from.plane();
   Queues* const queues = plane == nullptr ? nullptr : plane->queues();
-  const auto read_jobs_and = [&](RecordBackup which) {
-    if (queues == nullptr) return absl::OkStatus();
-    const Status read = queues->ReadNew(RecordBackup::kQueue, visit);
-    return read.ok() ? queues->ReadNew(which, visit) : read;
-  };
-  Status status = read_jobs_and(RecordBackup::kPositions);
+  JobsOfMoment jobs(queues, must_agree, visit);
+  Status status = jobs.ReadBefore(RecordBackup::kPositions);
   if (!status.ok()) return status;
   NotedLoss loss(from.states());
   const StatusOr<bool> one_moment =
       from.states().ReadMoment(must_agree, [&](const StoredState& state) {
+        if (Status read = jobs.ReadAfter(); !read.ok()) return read;
         loss.Add(state);
         if (!data.allows_loss && state.id == cluster::internal::RestoreNoteId()) {
           return Incomplete(from.states(), state.snapshot.data,
@@ -105,9 +145,9 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
         if (!is_copied) return absl::OkStatus();
         return owner.global ? VisitGlobal(state, visit) : visit(state);
       });
-  status = one_moment.status();
+  status = one_moment.ok() ? jobs.ReadAfter() : one_moment.status();
   if (status.ok()) status = CheckNoLoss(from.states(), loss, data.allows_loss);
-  if (status.ok()) status = read_jobs_and(RecordBackup::kLog);
+  if (status.ok()) status = jobs.ReadAll(RecordBackup::kLog);
   if (status.ok() && plane != nullptr && owner.global) status = plane->ReadHomes(visit);
   if (status.ok() && plane != nullptr) status = ReadControlRecords(*plane, visit);
   if (status.ok()) status = CheckAllIsKnown(from.states(), must_agree);
@@ -115,7 +155,7 @@ Status ReadCluster(const ClusterData& data, const OpenData& from, bool must_agre
     status = CheckAllIsKnown(*plane, must_agree);
   const StatusOr<PlaneMark> epochs = status.ok() ? ReadHighestEpochs(from) : status;
   if (!epochs.ok()) return epochs.status();
-  return visit(AboutPart(owner, *epochs, *one_moment, queues != nullptr));
+  return visit(AboutPart(owner, *epochs, *one_moment && jobs.is_complete(), queues != nullptr));
 }
 
 }  // namespace
