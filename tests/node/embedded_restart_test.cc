@@ -255,7 +255,7 @@ TEST_F(EmbeddedRestartTest, AnImportThatFailsLeavesNoGrainEmptyAndKeepsNodesOut)
 
   EXPECT_EQ(import(std::stringbuf(whole.str().substr(0, cut))), absl::StatusCode::kDataLoss);
   EXPECT_EQ(ask(0), "7");
-  EXPECT_EQ(import(ShrinkingInput(whole.str(), cut)), absl::StatusCode::kDataLoss);
+  EXPECT_EQ(import(ShrinkingInput(whole.str(), cut, /*checks=*/2)), absl::StatusCode::kDataLoss);
   EXPECT_THAT(ask(0), HasSubstr("unfinished import"));
   EXPECT_THAT(Visit(0), HasSubstr("is incomplete"));
   ASSERT_EQ(Restart("/other").Grain<SumApi>("seed").Ask(Add{1}).value(), 1);

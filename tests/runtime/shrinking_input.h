@@ -12,16 +12,18 @@ namespace quern {
 
 class ShrinkingInput : public std::stringbuf {
  public:
-  ShrinkingInput(const std::string& bytes, size_t later_bytes)
-      : std::stringbuf(bytes, std::ios::in), later_bytes_(later_bytes) {}
+  // An import with `replace` makes two checks.
+  ShrinkingInput(const std::string& bytes, size_t later_bytes, int checks = 1)
+      : std::stringbuf(bytes, std::ios::in), later_bytes_(later_bytes), checks_(checks) {}
 
  private:
   pos_type seekpos(pos_type position, std::ios::openmode mode) override {
-    if (gptr() == egptr()) str(str().substr(0, later_bytes_));
+    if (gptr() == egptr() && --checks_ == 0) str(str().substr(0, later_bytes_));
     return std::stringbuf::seekpos(position, mode);
   }
 
   const size_t later_bytes_;
+  int checks_;
 };
 
 }  // namespace quern

@@ -34,6 +34,7 @@ set(state_srcs
     src/state/memory_state_catalog.cc
     src/state/memory_state_store.cc
     src/state/recent_writes.cc
+    src/state/replaced_schedules.cc
     src/state/row_archive.cc
     src/state/spool.cc
     src/state/state_transfer.cc

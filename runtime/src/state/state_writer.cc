@@ -21,11 +21,6 @@ constexpr size_t kWritesMax = 64;
 constexpr size_t kPartsMax = 1000;
 // A grain that claims its record between the steps of a write makes that write begin again.
 constexpr int kTriesMax = 3;
-// A record of this kind has the schedules of many grains, so an existing one is no newer version of it.
-constexpr std::string_view kSchedulePageKind = "quern.schedules.page";
-
-// Its key is "SHARD.NUMBER".
-std::string ShardOfPage(const GrainId& page) { return page.key.substr(0, page.key.rfind('.')); }
 
 // Nodes also write records into a store in which no grain has saved.
 bool IsOfProgram(const GrainId& id) { return !id.kind.starts_with("quern."); }
@@ -53,6 +48,7 @@ Status StateWriter::Add(const StoredState& state) {
 
 Status StateWriter::Import(const ErasedStates::Source& source,
                            const ErasedStates::Source& whole_export) {
+  if (Status kept = CheckSchedules(source); !kept.ok()) return kept;
   const auto erased = NotedErasures::In(
       [this](const StateCatalog::Visitor& visit) { return ReadMarks(visit); }, whole_export);
   if (!erased.ok()) return erased.status();
@@ -63,6 +59,22 @@ Status StateWriter::Import(const ErasedStates::Source& source,
     return is_wanted ? Add(state) : absl::OkStatus();
   };
   return erased->Filter(source, /*adds_missing=*/options_.replace, JoinRows(add));
+}
+
+Status StateWriter::CheckSchedules(const ErasedStates::Source& source) {
+  if (!options_.replace) return absl::OkStatus();
+  Status read = source([this](const StoredState& record) {
+    schedules_.Add(record);
+    return absl::OkStatus();
+  });
+  if (!read.ok() || schedules_.empty()) return read;
+  Status kept;
+  read = to_.ForEach(kSchedulePageKind, options_.timeout, [&](const StoredState& page) {
+    kept.Update(schedules_.Check(page.id, page.snapshot));
+    return kept;
+  });
+  // The pages of a target that is damaged or cannot be listed are checked under their claims.
+  return absl::IsDataLoss(read) || absl::IsUnimplemented(read) ? kept : read;
 }
 
 // Visits the states of the target whose erasures concern the import. Quern's own kinds have content of all others.
@@ -259,6 +271,9 @@ void StateWriter::OnClaimed(const Next& next, const StatusOr<ClaimedState>& clai
   if (!claimed.ok()) return EndOrRepeat(next, claimed.status(), false);
   if (Keeps(*next, claimed->exists, claimed->snapshot))
     return KeepOrMerge(*next, claimed->snapshot);
+  // A running node may have set a schedule since the first check.
+  if (Status kept = schedules_.Check(next->id, claimed->snapshot); !kept.ok())
+    return End(*next, kept, false);
   if (next->meets_state && claimed->snapshot.data != next->snapshot.data) has_replaced_ = true;
   if (Status ready = Prepare(*next, *claimed); !ready.ok()) return End(*next, ready, false);
   const auto done = [this, next,

@@ -19,6 +19,7 @@
 #include "quern/runtime/internal/history_archive.h"
 #include "quern/runtime/internal/imported_work.h"
 #include "quern/runtime/state_transfer.h"
+#include "state/replaced_schedules.h"
 
 namespace quern::internal {
 
@@ -64,6 +65,7 @@ class StateWriter {
   using Next = std::shared_ptr<Write>;
 
   Status ReadMarks(const StateCatalog::Visitor& visit);
+  Status CheckSchedules(const ErasedStates::Source& source);
   Status DistrustJson(const std::string& kind) const;
   bool MayMerge(const StoredState& state) const;
   Status AddPage(const StoredState& page);
@@ -96,6 +98,7 @@ class StateWriter {
   size_t part_bytes_ = 0;
   std::set<std::string> kinds_;
   std::map<std::string, bool> shards_with_pages_;  // before this import
+  ReplacedSchedules schedules_;                    // constant from the first write on
   absl::Mutex mutex_;
   size_t running_ ABSL_GUARDED_BY(mutex_) = 0;
   std::vector<ImportedWork::Page> merged_ ABSL_GUARDED_BY(mutex_);

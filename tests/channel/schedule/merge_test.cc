@@ -63,4 +63,26 @@ TEST(ScheduleMergeTest, BothSetsTickOnceAndTheTargetKeepsANameThatBothHave) {
   EXPECT_EQ(target.ticks, (Ticks{{"imported", 149}, {"own", 3}}));
 }
 
+TEST(ScheduleMergeTest, ReplaceIsRefusedIfItWouldDeleteAScheduleThatTheInputLacks) {
+  MemoryStateCatalog exported;
+  {
+    Tower source;
+    source.Set(0, 2, "imported");
+    ASSERT_TRUE(CopyStates(source.catalog, exported).ok());
+  }
+  {
+    Tower covered;
+    covered.Set(1, 1, "own");
+    EXPECT_EQ(CopyStates(exported, covered.catalog, {.replace = true}).status(), Status());
+  }
+  Tower target;
+  target.Set(1, 2, "own");
+
+  const Status refused = CopyStates(exported, target.catalog, {.replace = true}).status();
+  target.system.RunFor(10min);
+
+  EXPECT_TRUE(absl::IsFailedPrecondition(refused)) << refused;
+  EXPECT_EQ(target.ticks, (Ticks{{"own", 2}}));
+}
+
 }  // namespace quern::merge_test
