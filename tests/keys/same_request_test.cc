@@ -41,6 +41,22 @@ struct Many {
   double rate = 0;
 };
 
+enum class Tier : uint8_t { kFree, kGold, kVip };
+struct Move {
+  static constexpr std::string_view kQuernName = "Buy";
+  int64_t from = 0;
+  int64_t to = 0;
+  Tier tier = Tier::kFree;
+};
+enum class LaterTier : uint8_t { kFree, kVip, kGold };
+struct LaterMove {
+  static constexpr std::string_view kQuernName = "Buy";
+  static constexpr std::string_view kQuernChanges = "renamed from to source";
+  int64_t to = 0;
+  int64_t source = 0;
+  LaterTier tier = LaterTier::kFree;
+};
+
 template <typename M>
 struct TillApi : Protocol<int64_t(M)> {
   static constexpr std::string_view kKind = "till";
@@ -92,6 +108,15 @@ TEST_F(SameRequestTest, ARetryMatchesAfterAnUpgradeAndAfterARollback) {
   EXPECT_EQ(Show(Call(Many{.cents = 5}, "a")), "1");
   EXPECT_EQ(Show(Call(Many{.lines = {{.item = "tea"}}, .cents = 5, .rate = -0.0}, "b")), "2");
   EXPECT_EQ(Show(Call(One{5}, "c")), "3");
+}
+
+TEST_F(SameRequestTest, NamesDecideAfterAReleaseHasSwappedFieldsAndEnumerators) {
+  const auto is_refused = StatusIs(absl::StatusCode::kAlreadyExists);
+  EXPECT_EQ(Show(Call(Move{.from = 1, .to = 2, .tier = Tier::kGold})), "1");
+
+  EXPECT_EQ(Show(Call(LaterMove{.to = 2, .source = 1, .tier = LaterTier::kGold})), "1");
+  EXPECT_THAT(Call(LaterMove{.to = 2, .source = 1, .tier = LaterTier::kVip}), is_refused);
+  EXPECT_THAT(Call(LaterMove{.to = 1, .source = 2, .tier = LaterTier::kVip}), is_refused);
 }
 
 TEST_F(SameRequestTest, OtherValuesAreRefusedWithoutAdviceOfANewKey) {

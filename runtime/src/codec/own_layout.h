@@ -30,6 +30,7 @@ class OwnLayout {
 
   explicit OwnLayout(Layout layout) : layout_(std::move(layout)), bytes_(layout_.Encode()) {}
 
+  const Layout& layout() const { return layout_; }
   std::string_view bytes() const { return bytes_; }
   const std::string& name() const { return layout_.nodes.front().name; }
   // Returns what is wrong with the declarations of its types, or "".

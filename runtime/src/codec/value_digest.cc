@@ -71,6 +71,25 @@ std::vector<std::string_view> NamesForDigest(const Schema& schema) {
   return names;
 }
 
+// Follows declared renames backwards. The bound ends a circle of them.
+std::string_view FirstName(const Layout::Changes& changes, std::string_view name) {
+  for (size_t step = 0; step < changes.size() && !name.empty(); ++step) {
+    const auto rename = std::ranges::find(changes, name, &Layout::Changes::value_type::second);
+    if (rename == changes.end()) break;
+    name = rename->first;
+  }
+  return name;
+}
+
+std::map<uint64_t, uint64_t> HashesOfEnumerators(const Layout::Field& field) {
+  std::map<uint64_t, uint64_t> hashes;
+  if (field.enumerators == nullptr) return hashes;
+  for (const auto& [number, name] : field.enumerators->names)
+    hashes[static_cast<uint64_t>(number)] =
+        DigestOfBytes(FirstName(field.enumerators->changes, name));
+  return hashes;
+}
+
 // It returns bytes and no digest, so that a field counts the same in a program that does not know it.
 std::string SortedProtobuf(const ProtobufType& type, std::string_view bytes, int depth) {
   if (type.descriptor == nullptr || depth > kCodecDepthMax) return std::string(bytes);
@@ -102,25 +121,36 @@ uint64_t DigestOfProtobuf(const ProtobufType& type, std::string_view bytes) {
   return DigestOfBytes(SortedProtobuf(type, bytes, 0));
 }
 
-ValueDigest::ValueDigest(const Schema& schema, const Complete& complete) : schema_(schema) {
-  std::vector<uint32_t> path;
-  Learn(schema, path, complete);
+ValueDigest::ValueDigest(const Schema& schema, const Layout& layout, const Complete& complete)
+    : ValueDigest(schema, nullptr, complete) {
+  by_names_.reset(new ValueDigest(schema, &layout, complete));
 }
 
-void ValueDigest::Learn(const Schema& schema, std::vector<uint32_t>& path,
+ValueDigest::ValueDigest(const Schema& schema, const Layout* names, const Complete& complete)
+    : schema_(schema), names_(names) {
+  std::vector<uint32_t> path;
+  Learn(schema, 0, path, complete);
+}
+
+void ValueDigest::Learn(const Schema& schema, uint32_t node, std::vector<uint32_t>& path,
                         const Complete& complete) {
   if (!HasSchemaFields(schema) || fields_.contains(&schema)) return;
+  const Layout::Node* const named = names_ == nullptr ? nullptr : &names_->nodes[node];
   std::vector<Field>& fields = fields_[&schema];
   std::map<std::string_view, uint64_t> uses;
-  for (const std::string_view name : NamesForDigest(schema)) {
+  for (std::string_view name : NamesForDigest(schema)) {
+    if (named != nullptr) name = FirstName(named->changes, name);
     fields.push_back({.name = MixDigests(DigestOfBytes(name), uses[name]++)});
+    if (named != nullptr)
+      fields.back().enumerators = HashesOfEnumerators(named->fields[fields.size() - 1]);
   }
   const std::string initial =
       schema.kind == SchemaKind::kMessage ? InitialValueAt(path, complete) : "";
   WireInput input(initial);
   for (uint32_t i = 0; i < schema.count; ++i) {
     path.push_back(i + 1);
-    Learn(SchemaOfValues(schema.fields[i]), path, complete);
+    Learn(SchemaOfValues(schema.fields[i]), named == nullptr ? 0 : named->fields[i].node, path,
+          complete);
     path.pop_back();
     fields[i].initial = TakeField(schema, i, input);
   }
@@ -155,7 +185,10 @@ uint64_t ValueDigest::TakeField(const Schema& message, uint32_t index, WireInput
     }
     WireInput numbers(has_body ? field.body : field.value);
     const WireType type = has_body ? WireTypeOf(values.kind) : field.type;
-    for (uint64_t bits = 0; TakeNumberBits(type, numbers, bits);) add(bits);
+    const auto* const names =
+        names_ == nullptr ? nullptr : &fields_.at(&message)[index].enumerators;
+    for (uint64_t bits = 0; TakeNumberBits(type, numbers, bits);)
+      add(names != nullptr && names->contains(bits) ? names->at(bits) : bits);
   }
   return digest;
 }

@@ -93,7 +93,7 @@ KeyedRequest KeyedCall::RequestOf(const Envelope& envelope, WallTime now) const 
   const Headers& headers = envelope.extra->headers;
   return {.id = StoredReplies::IdOf(headers.Find(kCallerHeader), wire_->type_name(),
                                     headers.Find(kIdempotencyKeyHeader)),
-          .digest = WithSortOfReply(digest_->OfBytes(), *wire_),
+          .digest = WithSortOfReply(digest_->OfNames(), *wire_),
           .expires = digest_->AddTo(expires)};
 }
 

@@ -12,12 +12,10 @@ namespace quern::internal {
 namespace {
 
 constexpr uint64_t kDigestInExpiryMask = (uint64_t{1} << 24) - 1;
-// A digest with a sort has this mark, the sort in 4 bits, and the low 32 bits of the digest of the bytes.
+// A digest with a sort has this mark, the sort in 4 bits, and the low 32 bits of OfNames().
 constexpr uint64_t kMarkOfSort = 0x9d50e7b;
 
 bool HasSortInDigest(uint64_t digest) { return digest >> 36 == kMarkOfSort; }
-
-bool ReplyNeedsSort(const WireForm& form) { return !form.has_layout || form.schema->count == 0; }
 
 const ValueDigest& ValueDigestOf(const WireEntry& wire) {
   const Schema& schema = *wire.message_form.schema;
@@ -31,16 +29,9 @@ const ValueDigest& ValueDigestOf(const WireEntry& wire) {
     if (wire.signature->destroy_message != nullptr) wire.signature->destroy_message(message.data());
     return whole;
   };
-  return MadeOnce<ValueDigest>(OwnLayout::Of(schema).digest_slot(),
-                               [&] { return ValueDigest(schema, complete); });
-}
-
-// Returns true if the digest of the value would add nothing, even for a later version of the message.
-bool IsKnownByItsBytes(const WireForm& form) {
-  if (!form.has_layout) return form.protobuf == nullptr;
-  if (form.schema->count != 1) return form.schema->count == 0;
-  return IsInteger(form.schema->fields[0].kind) ||
-         form.schema->fields[0].kind == SchemaKind::kString;
+  return MadeOnce<ValueDigest>(OwnLayout::Of(schema).digest_slot(), [&] {
+    return ValueDigest(schema, OwnLayout::Of(schema).layout(), complete);
+  });
 }
 
 Duration TimeToDigest(WallTime from, uint64_t digest) {
@@ -51,7 +42,6 @@ Duration TimeToDigest(WallTime from, uint64_t digest) {
 }  // namespace
 
 uint64_t WithSortOfReply(uint64_t digest, const WireEntry& wire) {
-  if (!ReplyNeedsSort(wire.reply_form)) return digest;
   return kMarkOfSort << 36 | static_cast<uint64_t>(SortOfReply(wire)) << 32 | (digest & UINT32_MAX);
 }
 
@@ -60,27 +50,28 @@ WireSort SortOfStoredReply(uint64_t digest, std::string_view bytes) {
   return SortWithNumber(static_cast<uint8_t>(digest >> 32 & 0xf));
 }
 
-uint64_t RequestDigest::OfBytes() const { return DigestOfBytes(bytes_); }
-
 uint64_t RequestDigest::OfValue() const {
   const WireForm& form = wire_->message_form;
   if (form.has_layout) return ValueDigestOf(*wire_).Of(bytes_);
-  return form.protobuf == nullptr ? OfBytes() : DigestOfProtobuf(form.protobuf(), bytes_);
+  return form.protobuf == nullptr ? DigestOfBytes(bytes_)
+                                  : DigestOfProtobuf(form.protobuf(), bytes_);
+}
+
+uint64_t RequestDigest::OfNames() const {
+  return wire_->message_form.has_layout ? ValueDigestOf(*wire_).OfNames(bytes_) : OfValue();
 }
 
 WallTime RequestDigest::AddTo(WallTime expires) const {
-  if (IsKnownByItsBytes(wire_->message_form) && !ReplyNeedsSort(wire_->reply_form)) return expires;
   expires = std::min(expires, WallTime::max() - Duration(kDigestInExpiryMask));
   return expires + TimeToDigest(expires, OfValue());
 }
 
-bool RequestDigest::Matches(uint64_t of_bytes, WallTime expires) const {
-  const auto is_stored = [of_bytes](uint64_t own) {
-    return ((own ^ of_bytes) & (HasSortInDigest(of_bytes) ? UINT32_MAX : UINT64_MAX)) == 0;
-  };
-  if (is_stored(OfBytes()) || TimeToDigest(expires, OfValue()) == Duration::zero()) return true;
+bool RequestDigest::Matches(uint64_t stored, WallTime expires) const {
+  if (HasSortInDigest(stored)) return ((OfNames() ^ stored) & UINT32_MAX) == 0;
+  if (DigestOfBytes(bytes_) == stored || TimeToDigest(expires, OfValue()) == Duration::zero())
+    return true;
   return wire_->message_form.has_layout &&
-         std::ranges::any_of(ValueDigestOf(*wire_).OfEarlierForms(bytes_), is_stored);
+         std::ranges::count(ValueDigestOf(*wire_).OfEarlierForms(bytes_), stored) != 0;
 }
 
 }  // namespace quern::internal

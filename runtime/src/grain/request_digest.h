@@ -1,9 +1,8 @@
 // A RequestDigest decides whether two messages with one idempotency key are the same request.
 //
-// A stored reply has the digest of the message's bytes, which older programs compare. But equal values can
-// have other bytes. So the low bits of its expiry hold a digest of the value, which costs no space, and which
-// older programs keep. A reply without a layout has its sort in the upper half of the first digest; older programs
-// then match by the second. A value type.
+// Equal values can have other bytes, and after a release equal bytes can be another value. So a stored reply has a
+// digest of the value by its names, behind a mark and the sort of the reply. The low bits of its expiry hold a
+// second digest, by which older nodes match it (docs/internals/record-parts.md). A value type.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_REQUEST_DIGEST_H_
 #define QUERN_RUNTIME_SRC_GRAIN_REQUEST_DIGEST_H_
@@ -31,13 +30,14 @@ class RequestDigest {
   }
 
   const std::string& bytes() const { return bytes_; }
-  uint64_t OfBytes() const;
   uint64_t OfValue() const;
+  uint64_t OfNames() const;
 
   // Returns the expiry to store, which is at most 17 ms later.
   WallTime AddTo(WallTime expires) const;
-  // Takes the two numbers of a stored reply. It mistakes one in 16 million other values for this one.
-  bool Matches(uint64_t of_bytes, WallTime expires) const;
+  // Takes the two numbers of a stored reply. It mistakes one in 4 billion other values for this one, and
+  // one in 16 million if an older node has stored the reply.
+  bool Matches(uint64_t stored, WallTime expires) const;
 
  private:
   const WireEntry* wire_;

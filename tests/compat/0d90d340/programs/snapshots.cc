@@ -207,6 +207,15 @@ class SnapshotCompatTest : public ::testing::TestWithParam<std::string> {
   quern::testing::StepSystem system_{{.workers = 1, .system = {.state_store = &store_}}};
 };
 
+// Later versions have other digests of a request, in the 22 letters behind the id of its reply.
+std::string WithoutDigests(std::string writes) {
+  for (size_t at = 0; (at = writes.find("mark quern.replies,", at)) != writes.npos;) {
+    for (at = writes.find(',', at) + 1; writes[at] != ' '; at = writes.find(',', at) + 1)
+      writes.replace(at + 20, 22, 22, '_');
+  }
+  return writes;
+}
+
 TEST_P(SnapshotCompatTest, AStoreGetsTheSameBytes) {
   std::ostringstream expected;
   expected << std::ifstream(QUERN_COMPAT_SNAPSHOTS "/" + GetParam() + ".txt").rdbuf();
@@ -218,7 +227,7 @@ TEST_P(SnapshotCompatTest, AStoreGetsTheSameBytes) {
   const std::string writes = Play();
 
   RecordProperty("writes", writes);
-  EXPECT_EQ(writes, expected.str());
+  EXPECT_EQ(WithoutDigests(writes), WithoutDigests(expected.str()));
 }
 
 std::vector<std::string> Combinations() {
