@@ -2,6 +2,7 @@
 
 #include "quern/schedules.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -14,10 +15,12 @@
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/cron_days.h"
 #include "quern/runtime/internal/cron_steps.h"
+#include "quern/runtime/internal/event_log.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/internal/reminders.h"
 #include "quern/runtime/internal/system_access.h"
+#include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/random.h"
 #include "schedule/checks.h"
 #include "schedule/shard_protocol.h"
@@ -82,14 +85,11 @@ Status Change(const char* verb, const Ref<ScheduledApi>& receiver, std::string_v
       std::string(verb) + " the schedule \"" + shown + "\" of " + receiver.path(), status);
 }
 
-// A request of a grain for its own schedules follows the changes that the grain has made before.
-Status FlushOwnChanges(const Target& target) {
-  return internal::HasOwnRecord(target.id.receiver()) ? internal::FlushReminders() : Status();
-}
-
 // Both a schedule and the kind of the shards may be missing. A listing tells them apart.
 Status SetPaused(const Target& target, bool paused) {
-  if (Status flushed = FlushOwnChanges(target); !flushed.ok()) return flushed;
+  if (internal::HasOwnRecord(target.id.receiver())) {  // it follows the grain's earlier changes
+    if (Status flushed = internal::FlushReminders(target.id.name); !flushed.ok()) return flushed;
+  }
   Status status = target.shard.Ask(PauseRequest{target.id, paused});
   if (!absl::IsNotFound(status)) return Explained(status);
   const Status listed = target.shard.Ask(ListRequest{target.id, /*same_receiver=*/true}).status();
@@ -125,6 +125,27 @@ ScheduleInfo InfoOf(const ListedEntry& row) {
           .next = NextOf(row),
           .paused = row.entry.paused,
           .last_error = Status(static_cast<absl::StatusCode>(row.error_code), row.error)};
+}
+
+// Shows a change that waits for a save in the listing of its grain, which is ordered by name.
+Status AddUnsaved(const GrainId& grain, const internal::ReminderChange& change, WallTime now,
+                  std::vector<ScheduleInfo>& all) {
+  auto place = std::ranges::lower_bound(all, change.name, {}, &ScheduleInfo::name);
+  const bool replaces = place != all.end() && place->name == change.name;
+  const bool is_paused = replaces && place->paused;
+  if (replaces) place = all.erase(place);
+  if (change.cancels) return absl::OkStatus();
+  const StatusOr<SetRequest> request = RequestOf(grain, change);
+  if (!request.ok()) return request.status();
+  const StatusOr<Recurrence> rule = CheckDefinition(request->definition);
+  if (!rule.ok()) return rule.status();
+  ListedEntry row;
+  row.entry.id = request->id;
+  row.entry.definition = request->definition;
+  row.entry.next = Nanoseconds(rule->First(now, WallTime()));
+  row.entry.paused = is_paused;
+  all.insert(place, InfoOf(row));
+  return absl::OkStatus();
 }
 
 // Returns false if `visit` has. Sets `homes`, unless it is null, to those of the last answer.
@@ -177,6 +198,19 @@ Status SendReminder(System& system, const GrainId& grain, const internal::Remind
   return request.ok() ? SendSet(shard, *request, kWithinASave) : request.status();
 }
 
+// A reminder leaves the record for its shard, so a restart would keep the state and lose the reminder.
+Status CheckOutlastsState(System& system, const Target& target) {
+  const auto is_memory = [](const StateStore* store) {
+    return dynamic_cast<const MemoryStateStore*>(store) != nullptr;
+  };
+  const StateStore* const own = internal::HostedStoreOf(*target.shard.cell(), target.id.kind);
+  if (own == nullptr || is_memory(own) || !is_memory(&internal::StateStoreOf(system)))
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "the grain's state has a store of its own, but schedules are kept in memory: set "
+      "SystemOptions::state_store to a store that lasts as long");
+}
+
 // Adds the change of a grain's own schedule to its next save; `request` is null for a cancellation. Returns
 // false if the caller has to send it. A workflow orders its schedule and its save by itself.
 StatusOr<bool> JoinSave(const Target& target, const SetRequest* request) {
@@ -188,6 +222,7 @@ StatusOr<bool> JoinSave(const Target& target, const SetRequest* request) {
   }
   internal::ReminderChange change{target.id.name, /*cancels=*/request == nullptr};
   if (request != nullptr) {
+    if (Status lasts = CheckOutlastsState(system, target); !lasts.ok()) return lasts;
     const WallTime now = system.clock().WallNow();
     if (auto rule = CheckNewDefinition(request->definition, now); !rule.ok()) return rule.status();
     SetRequest saved{.definition = request->definition, .by = request->by};
@@ -201,7 +236,7 @@ StatusOr<bool> JoinSave(const Target& target, const SetRequest* request) {
   StatusOr<bool> staged = internal::StageReminder(
       std::move(change), {std::to_string(ShardNumberOf(grain)), &SendReminder, &ArrangeWakeUp});
   if (staged.value_or(true)) return staged;
-  if (Status flushed = internal::FlushReminders(); !flushed.ok()) return flushed;
+  if (Status flushed = internal::FlushReminders(target.id.name); !flushed.ok()) return flushed;
   return false;
 }
 
@@ -260,9 +295,10 @@ Status ResumeSchedule(const Ref<ScheduledApi>& receiver, std::string_view name) 
 StatusOr<std::vector<ScheduleInfo>> ListSchedules(const Ref<ScheduledApi>& receiver) {
   const StatusOr<schedule::Target> target = schedule::TargetOf(receiver);
   if (!target.ok()) return delivery::Prefixed("list schedules", target.status());
-  if (Status flushed = schedule::FlushOwnChanges(*target); !flushed.ok()) {
-    return delivery::Prefixed("list schedules", flushed);
-  }
+  const GrainId grain = target->id.receiver();
+  const auto unsaved = internal::HasOwnRecord(grain) ? internal::UnsavedReminders()
+                                                     : std::vector<internal::ReminderChange>();
+  if (!unsaved.ok()) return delivery::Prefixed("list schedules", unsaved.status());
   std::vector<ScheduleInfo> all;
   const StatusOr<bool> visited = schedule::VisitShard(
       target->shard, {target->id, /*same_receiver=*/true}, [&](const ScheduleInfo& info) {
@@ -270,6 +306,10 @@ StatusOr<std::vector<ScheduleInfo>> ListSchedules(const Ref<ScheduledApi>& recei
         return true;
       });
   if (!visited.ok()) return visited.status();
+  for (const internal::ReminderChange& change : *unsaved) {
+    const WallTime now = internal::SystemOf(*receiver.cell())->clock().WallNow();
+    if (Status added = schedule::AddUnsaved(grain, change, now, all); !added.ok()) return added;
+  }
   return all;
 }
 

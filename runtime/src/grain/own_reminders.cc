@@ -28,9 +28,15 @@ StatusOr<bool> StageReminder(ReminderChange change, ReminderRoute route) {
   return PartsOfCaller().reminders().Stage(std::move(change), std::move(route));
 }
 
-Status FlushReminders() {
+Status FlushReminders(std::string_view name) {
   PartSet& parts = PartsOfCaller();
-  return parts.has_reminders() ? parts.reminders().Flush() : absl::OkStatus();
+  return parts.has_reminders() ? parts.reminders().FlushName(name) : absl::OkStatus();
+}
+
+StatusOr<std::vector<ReminderChange>> UnsavedReminders() {
+  PartSet& parts = PartsOfCaller();
+  if (!parts.has_reminders()) return std::vector<ReminderChange>();
+  return parts.reminders().Unsaved();
 }
 
 }  // namespace quern::internal

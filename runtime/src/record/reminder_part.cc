@@ -20,10 +20,17 @@ struct SavedReminders {
   std::vector<ReminderChange> changes = {};
 };
 
+namespace {
+
+// Returns the turn of the calling handler, also for one of its fibers.
+const ScheduledTurn* TurnOfHandler() {
+  return CurrentTurn() == nullptr ? nullptr : CurrentTurn()->handler;
+}
+
+}  // namespace
+
 StatusOr<bool> ReminderPart::Stage(ReminderChange change, ReminderRoute route) {
-  // A change belongs to its turn, and a fiber of a group has no end of its own.
-  if (CurrentTurn() == nullptr || CurrentTurn()->in_group ||
-      !AtHandlerEnd(this, [this](const HandlerEnd& end) { return OnHandlerEnd(end); }))
+  if (!AtHandlerEnd(this, [this](const HandlerEnd& end) { return OnHandlerEnd(end); }))
     return false;
   route_ = std::move(route);
   if (bytes() >= kReminderChangesBytesMax) {
@@ -34,20 +41,20 @@ StatusOr<bool> ReminderPart::Stage(ReminderChange change, ReminderRoute route) {
         absl::StrCat("the grain has ", kReminderChangesBytesMax,
                      " bytes of unsaved changes of its schedules: save its state in between"));
   }
-  staged_.push_back({std::move(change), CurrentTurn(), staged_count_++});
+  staged_.push_back({std::move(change), TurnOfHandler(), staged_count_++});
   return true;
 }
 
 void ReminderPart::EndUpdate(bool undo) {
   std::erase_if(staged_, [&](const Staged& staged) {
-    return undo && staged.turn == CurrentTurn() && staged.number >= updates_from_.back();
+    return undo && staged.turn == TurnOfHandler() && staged.number >= updates_from_.back();
   });
   updates_from_.pop_back();
 }
 
 // A failed handler has not saved the state that ends the need for a reminder.
 Status ReminderPart::OnHandlerEnd(const HandlerEnd& end) {
-  const Turn* const turn = CurrentTurn();
+  const ScheduledTurn* const turn = TurnOfHandler();
   const bool is_lost = !record().host()->state_lost().ok();
   std::erase_if(staged_, [&](const Staged& staged) {
     return staged.turn == turn && (is_lost || (end.failed && staged.change.cancels));
@@ -58,7 +65,7 @@ Status ReminderPart::OnHandlerEnd(const HandlerEnd& end) {
     if (end.is_last) OnWake(/*is_busy=*/false).IgnoreError();
     return absl::OkStatus();
   }
-  Status sent = Flush();
+  Status sent = Flush(std::nullopt);
   std::erase_if(staged_, [turn](const Staged& staged) { return staged.turn == turn; });
   if (sent.ok()) return sent;
   record().host()->cell().services().logger().Log(
@@ -67,15 +74,36 @@ Status ReminderPart::OnHandlerEnd(const HandlerEnd& end) {
   return sent;
 }
 
-Status ReminderPart::Flush() {
+Status ReminderPart::Flush(std::optional<std::string_view> name) {
+  const auto is_wanted = [name, turn = TurnOfHandler()](const Staged& staged) {
+    return staged.turn == turn && name.value_or(staged.change.name) == staged.change.name;
+  };
   Status sent = SendSaved();
-  while (sent.ok() && HasStaged(CurrentTurn())) {
-    const auto first = std::ranges::find(staged_, CurrentTurn(), &Staged::turn);
-    const Staged staged = *first;
+  while (sent.ok() && std::ranges::any_of(staged_, is_wanted)) {
+    const Staged staged = *std::ranges::find_if(staged_, is_wanted);
     sent = Send(staged.change);
     if (sent.ok()) std::erase_if(staged_, [&](auto& one) { return one.number == staged.number; });
   }
   return sent;
+}
+
+Status ReminderPart::FlushName(std::string_view name) {
+  const auto may_be_undone = [&](const Staged& staged) {
+    return staged.change.name == name && !updates_from_.empty() &&
+           staged.number >= updates_from_.front();
+  };
+  if (std::ranges::none_of(staged_, may_be_undone)) return Flush(name);
+  return absl::FailedPreconditionError(
+      "the running Update() has changed it, and may still fail: call this after the update");
+}
+
+StatusOr<std::vector<ReminderChange>> ReminderPart::Unsaved() {
+  if (Status sent = SendSaved(); !sent.ok()) return sent;
+  std::vector<ReminderChange> changes;
+  for (const Staged& staged : staged_) {
+    if (staged.turn == TurnOfHandler()) changes.push_back(staged.change);
+  }
+  return changes;
 }
 
 // At the front of the queue no write is under way, except for held ones, for which an ask waits.
@@ -174,7 +202,7 @@ std::function<void()> ReminderPart::Erase() {
   };
 }
 
-bool ReminderPart::HasStaged(const Turn* turn) const {
+bool ReminderPart::HasStaged(const ScheduledTurn* turn) const {
   return std::ranges::find(staged_, turn, &Staged::turn) != staged_.end();
 }
 

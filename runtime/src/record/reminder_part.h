@@ -18,13 +18,16 @@
 
 namespace quern::internal {
 
+struct ScheduledTurn;
+
 class ReminderPart final : public RecordPart, public ErasablePart {
  public:
   explicit ReminderPart(Record& record) : RecordPart(record, kRemindersPart) {}
 
-  // Implement StageReminder() and FlushReminders().
+  // Implement StageReminder(), FlushReminders() and UnsavedReminders().
   StatusOr<bool> Stage(ReminderChange change, ReminderRoute route);
-  Status Flush();
+  Status FlushName(std::string_view name);
+  StatusOr<std::vector<ReminderChange>> Unsaved();
 
   Status Load() override;
   StatusOr<PartChange> Collect(bool clears) override;
@@ -39,15 +42,17 @@ class ReminderPart final : public RecordPart, public ErasablePart {
  private:
   struct Staged {
     ReminderChange change;
-    const Turn* turn;  // of its handler
+    const ScheduledTurn* turn;  // of its handler
     uint64_t number;
   };
 
   Status OnHandlerEnd(const HandlerEnd& end);
+  // Sends the saved changes, and those of the calling handler: all, or those of one name.
+  Status Flush(std::optional<std::string_view> name);
   Status SendSaved();
   Status Send(const ReminderChange& change) const;
   void WriteHead();
-  bool HasStaged(const Turn* turn) const;
+  bool HasStaged(const ScheduledTurn* turn) const;
   size_t bytes() const;
 
   ReminderRoute route_;  // only its shard, until a handler has staged a change

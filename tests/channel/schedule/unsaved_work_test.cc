@@ -5,6 +5,7 @@
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/fiber_group.h"
 #include "quern/runtime/header_scope.h"
+#include "quern/runtime/memory_state_catalog.h"
 #include "with_rows.h"
 
 namespace quern::schedule_test::unsaved_work {
@@ -301,6 +302,38 @@ TEST_F(UnsavedWorkTest, AHandlerListsAndPausesTheReminderThatItHasSet) {
   ASSERT_THAT(InCart(pause), IsOk());
 
   EXPECT_TRUE(ListSchedules(cart()).value().at(0).paused);
+}
+
+TEST_F(UnsavedWorkTest, NoListingPauseOrFiberStoresTheChangesOfAnUpdateThatFails) {
+  ASSERT_THAT(Add(), IsOk());
+  const auto fails = [&](CartData&) {
+    FiberGroup group;
+    group.Go([&] { EXPECT_THAT(Forget(), IsOk()); });
+    group.Wait().IgnoreError();
+    EXPECT_THAT(SetSchedule(cart(), "other", When::After(1h)), IsOk());
+    EXPECT_THAT(ListSchedules(cart()).value(),
+                ::testing::ElementsAre(::testing::Field(&ScheduleInfo::name, "other")));
+    return PauseSchedule(cart(), "other");
+  };
+
+  EXPECT_THAT(InCart([&](State<CartData>& data) { return data.Update(fails); }),
+              StatusIs(Code::kFailedPrecondition, HasSubstr("after the update")));
+
+  EXPECT_EQ(Reminders(), 1);
+  EXPECT_EQ(ListSchedules(cart()).value().at(0).name, "expire");
+}
+
+TEST(UnsavedWorkInMemoryTest, AReminderIsRefusedIfOnlyTheStateOfItsGrainWouldLast) {
+  MemoryStateCatalog lasting;  // to the system it looks like any other store
+  testing::StepSystem system;
+  CartScript remind = [&](State<CartData>&) {
+    return SetSchedule(system.Grain<CartApi>("c"), "expire", When::After(1min));
+  };
+  ASSERT_THAT(system.Host<Cart>({.state_store = &lasting.store()}, &remind), IsOk());
+  ASSERT_THAT(HostSchedules(system), IsOk());
+
+  EXPECT_THAT(system.Grain<CartApi>("c").Ask(Act{}),
+              StatusIs(Code::kFailedPrecondition, HasSubstr("SystemOptions::state_store")));
 }
 
 TEST_F(UnsavedWorkTest, AReminderThatCannotBeStoredIsRefusedAtOnce) {

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "quern/runtime/grain_id.h"
 #include "quern/runtime/protocol.h"
@@ -49,14 +50,17 @@ struct ReminderRoute {
 // Returns true if the caller runs on the turn of this grain, and the grain has a state and is in no transaction.
 bool HasOwnRecord(const GrainId& grain);
 
-// These two need such a caller.
+// These three need such a caller.
 //
-// Adds a change to the next save of the calling handler, or sends it at that handler's end. Returns false if the
-// caller is a fiber of a group, or one that AtHandlerEnd() refuses. May suspend.
+// Adds a change to the next save of the calling handler, or sends it at that handler's end. The caller may be a fiber
+// of that handler. Returns false if AtHandlerEnd() refuses it. May suspend.
 //   RESOURCE_EXHAUSTED  kReminderChangesBytesMax is reached.
 StatusOr<bool> StageReminder(ReminderChange change, ReminderRoute route);
-// Sends the saved changes and those of the calling handler now. Fails as the route does. Suspends.
-Status FlushReminders();
+// Sends the saved changes now, and the calling handler's changes of this name. Fails as the route does. Suspends.
+//   FAILED_PRECONDITION  One of the latter belongs to a running Update().
+Status FlushReminders(std::string_view name);
+// Sends the saved changes, and returns the unsaved ones of the calling handler. Fails as the route does. Suspends.
+StatusOr<std::vector<ReminderChange>> UnsavedReminders();
 
 }  // namespace quern::internal
 
