@@ -345,6 +345,19 @@ class MistakesTest(BackupTest):
 
         self.assertEqual(self.total(target), 10_000)
 
+    def test_a_record_that_nats_cannot_read_fails_a_backup_unless_a_new_file_may_lack_it(self):
+        store = f"local:{self.data()}"
+        self.quern("migrate", "--from", self.filled(self.data("source")), "--to", store)
+        self.quern("backup", self.file, "--from", store)
+        block = next(pathlib.Path(self.data()).glob("jetstream/*/streams/KV_*-state/msgs/1.blk"))
+        content = bytearray(block.read_bytes())
+        content[content.rindex(b".account.5") + 20] ^= 1
+        block.write_bytes(content)
+
+        self.refused("cannot read 1 of", "backup", self.file, "--from", store)
+        self.refused("cannot read 1 of", "backup", self.file, "--from", store, "--allow-inconsistent")
+        self.assertIn("only what is left", self.quern("backup", self.file + ".new", "--from", store, "--allow-inconsistent"))
+
     def test_a_full_disk_keeps_the_earlier_backup_and_the_earlier_states(self):
         with self.bank(self.data()) as bank:
             bank.do("open", 3)

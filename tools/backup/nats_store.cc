@@ -56,6 +56,7 @@ class NatsStore final : public PlaneStore {
   }
 
   Queues* queues() override { return queues_.get(); }
+  uint64_t unreadable() const override { return unreadable_; }
 
  private:
   Status CheckNoWrite(uint64_t revision) {
@@ -71,16 +72,18 @@ class NatsStore final : public PlaneStore {
   Status ForEachKey(const RecordVisitor& visit) {
     const std::string bucket = cluster::BucketOf(owner().Place()) + "-state";
     const std::string root = "$KV." + bucket + ".";
-    return NatsStream(api_, "KV_" + bucket).ForEachSubject([&](NatsStream::Message last) {
+    const auto visit_last = [&](NatsStream::Message last) {
       if (last.payload.empty() || !last.subject.starts_with(root)) return absl::OkStatus();
       return VisitState({last.subject.substr(root.size()), std::move(last.payload), last.sequence},
                         visit);
-    });
+    };
+    return NatsStream(api_, "KV_" + bucket).ForEachSubject(visit_last, &unreadable_);
   }
 
   const NatsRoute route_;
   JetStreamApi api_;
   const std::unique_ptr<Queues> queues_;
+  uint64_t unreadable_ = 0;
 };
 
 // Looks before the control plane connects, because that creates the buckets.

@@ -50,7 +50,7 @@ std::string NatsStream::WithRoot(const std::string& root, const std::string& sub
 }
 
 // A write moves its subject to the end, so the walk continues until it has seen as many as the stream has.
-Status NatsStream::ForEachSubject(const Visitor& visit) {
+Status NatsStream::ForEachSubject(const Visitor& visit, uint64_t* missed) {
   constexpr uint64_t kReadsPerMessage = 10;
   constexpr uint64_t kSpareReads = 100'000;
   StatusOr<Info> info = Describe();
@@ -64,6 +64,8 @@ Status NatsStream::ForEachSubject(const Visitor& visit) {
       if (!info.ok() || seen.size() >= info->subjects) return info.status();
     }
     StatusOr<Message> message = Next(next);
+    if (!message.ok() && missed != nullptr && info->subjects > seen.size())
+      *missed = info->subjects - seen.size();
     if (!message.ok()) return absl::IsNotFound(message.status()) ? Status() : message.status();
     next = message->sequence + 1;
     if (!seen.insert(message->subject).second) continue;

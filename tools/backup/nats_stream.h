@@ -41,8 +41,9 @@ class NatsStream {
   StatusOr<Message> Next(uint64_t sequence);
 
   // Visits one message per subject of a stream that keeps only the last one, while others write to it.
+  // `missed` gets the number of subjects without a message, which were removed meanwhile or are damaged.
   //   ABORTED  They write faster than it can be read.
-  Status ForEachSubject(const Visitor& visit);
+  Status ForEachSubject(const Visitor& visit, uint64_t* missed = nullptr);
 
   // Creates the stream, whose first message then gets the sequence `first`.
   Status Create(boost::json::object config, uint64_t first);

@@ -11,6 +11,8 @@ namespace quern::tools {
 namespace {
 
 StatusOr<std::string> LossInCensus(PlaneStore& plane) {
+  if (plane.unreadable() > 0)
+    return "its server cannot read " + std::to_string(plane.unreadable()) + " of its records";
   const StatusOr<cluster::Record> record =
       plane.Get(cluster::Table::kControl, cluster::internal::CensusKey(plane.owner().cluster));
   if (absl::IsNotFound(record.status())) return std::string();  // older nodes keep no census

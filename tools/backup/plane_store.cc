@@ -95,6 +95,8 @@ Status PlaneStore::Scan(const std::function<Status(const Record&)>& visit) {
   for (std::string cursor = first_cursor_;;) {
     const auto page = Await<StatusOr<cluster::RecordPage>>(
         [&](auto done) { plane_->Scan(Tables::kState, cursor, kStoreCallTimeout, done); });
+    // The caller of ReadMoment() has judged that damage, which a scan reports after all other records.
+    if (absl::IsDataLoss(page.status()) && unreadable() > 0) return absl::OkStatus();
     if (!page.ok()) return page.status();
     for (const Record& record : page->records) {
       if (Status visited = visit(record); !visited.ok()) return visited;

@@ -49,6 +49,9 @@ class PlaneStore : public Store {
   // Writes the homes among `records`. The homes of other grains stay.
   Status WriteHomes(const RecordSource& records);
 
+  // Returns how many records ReadMoment() has skipped because the server cannot read them.
+  virtual uint64_t unreadable() const { return 0; }
+
   // Returns null if it has no queues.
   virtual Queues* queues() { return nullptr; }
   size_t job_bytes_max() const { return plane_->value_bytes_max(); }

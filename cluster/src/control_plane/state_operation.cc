@@ -143,6 +143,8 @@ void StateOperation::Read() {
 
 void StateOperation::TookRead(StatusOr<Record> record) {
   if (core_->closed || absl::IsCancelled(record.status())) return Fail(Closed());
+  if (absl::IsDataLoss(record.status()) && !in_doubt_)
+    return Fail(absl::DataLossError(Tried() + ": " + std::string(record.status().message())));
   if (!record.ok() && !absl::IsNotFound(record.status())) {
     if (absl::IsDeadlineExceeded(record.status())) unanswered_for_ += ReadTimeout();
     last_error_ = std::string(record.status().message());

@@ -101,6 +101,8 @@ void Retirement::Scan(Table table, const std::string& cursor) {
   }
   const auto took = [=, this,
                      asked = node_.options.clock->Now()](const StatusOr<RecordPage>& page) {
+    // A scan reports damaged records after all others.
+    if (absl::IsDataLoss(page.status())) return OnPage(table, {}, Duration::zero());
     if (!page.ok()) return ContinueAfter(kSweepCallTimeout, table, cursor);
     OnPage(table, *page, node_.options.clock->Now() - asked);
   };

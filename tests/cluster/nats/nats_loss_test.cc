@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <filesystem>
+#include <fstream>
 
 #include "../nats_test_server.h"
 #include "../plane_calls.h"
@@ -200,6 +201,47 @@ TEST(NatsLossTest, AStreamThatLostRecordsIsDetectedAndItsWatchesContinue) {
   EXPECT_TRUE(log.Await("went back")) << log.Text();
   EXPECT_TRUE((*plane)->store_recreated());
   EXPECT_TRUE(watched.Await("put c.a=old")) << watched.Text();
+}
+
+TEST(NatsLossTest, ARecordThatTheServerCannotReadIsNotTakenForAMissingOne) {
+  const TempFolder folder;
+  const auto start = [&] { return NatsServer::Start({.data_folder = folder.path()}).value(); };
+  const auto connect = [](const NatsServer& server) {
+    return NatsControlPlane::Connect({.url = server.url(), .cluster = "c", .bucket = "b"}).value();
+  };
+  testing::ThreadExecutor executor;
+  auto server = start();
+  {
+    const auto plane = connect(*server);
+    ControlPlaneStateStore store(*plane, executor, {.cluster = "c"});
+    for (const std::string key : {"ann", "victim", "bob"})
+      ASSERT_TRUE(Save(store, Claim(store, {"k", key}, 1).value().claim, key + " has 500").ok());
+  }
+  server.reset();
+  std::fstream block(folder.path() + "/jetstream/$G/streams/KV_b-state/msgs/1.blk");
+  std::string bytes;
+  for (char byte = 0; block.get(byte);) bytes += byte;
+  block.clear();
+  ASSERT_TRUE(block.seekp(static_cast<std::streamoff>(bytes.rfind("victim has"))).put('w').flush());
+  server = start();
+  const auto plane = connect(*server);
+  ControlPlaneStateStore store(*plane, executor, {.cluster = "c"});
+  const auto scan = [&](const std::string& cursor) {
+    return AwaitResult<StatusOr<RecordPage>>(
+        [&](auto done) { plane->Scan(Table::kState, cursor, 60s, done); });
+  };
+
+  const Status claimed = Claim(store, {"k", "victim"}, 2).status();
+  const auto listed = AwaitResult<StatusOr<std::vector<Record>>>(
+      [&](auto done) { plane->List(Table::kState, "c", 60s, done); });
+  const RecordPage readable = scan("").value();
+
+  EXPECT_TRUE(absl::IsDataLoss(claimed)) << claimed;
+  EXPECT_TRUE(absl::IsDataLoss(listed.status())) << listed.status();
+  EXPECT_EQ(readable.records.size(), 2);
+  EXPECT_TRUE(absl::IsDataLoss(scan(readable.cursor).status()));
+  EXPECT_EQ(Claim(store, {"k", "bob"}, 2).value().snapshot.data, "bob has 500");
+  EXPECT_FALSE(Claim(store, {"k", "new"}, 2).value().exists);
 }
 
 TEST(NatsLossTest, ALostWriteShowsAlthoughOthersHavePassedItsSequence) {

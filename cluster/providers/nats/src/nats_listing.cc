@@ -6,6 +6,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "kept_message.h"
 #include "nats_limits.h"
 #include "quern/cluster/internal/read_window.h"
 #include "quern/cluster/keys.h"
@@ -92,10 +93,10 @@ class Lister : public std::enable_shared_from_this<Lister> {
       std::string key = std::move(keys_.front());
       keys_.pop_front();
       ++reading_;
-      ReadLastMessage(requests_, bucket_, key, TryTime(),
-                      [self = shared_from_this(), key](StatusOr<StoredMessage> message) {
-                        self->Took(key, std::move(message));
-                      });
+      auto took = std::bind_front(&Lister::Took, shared_from_this(), key);
+      // No page has named the prefix, which mostly has no record.
+      key == prefix_ ? ReadLastMessage(requests_, bucket_, key, TryTime(), std::move(took))
+                     : ReadKeptMessage(loop_, requests_, bucket_, key, TryTime(), std::move(took));
     }
   }
 
@@ -109,6 +110,7 @@ class Lister : public std::enable_shared_from_this<Lister> {
       listing_.messages.push_back(*std::move(message));
     } else if (!absl::IsNotFound(message.status())) {
       keys_.push_back(key);
+      if (absl::IsDataLoss(message.status())) return Fail(message.status());
       if (pausing_) return;
       return Again(message.status(), [this] { ReadOn(); });
     }

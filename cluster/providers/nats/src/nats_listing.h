@@ -39,6 +39,7 @@ using OnNatsListing = std::function<void(StatusOr<NatsListing>)>;
 // many are missing.
 //   UNAVAILABLE        The connection ended, or the server reported an error.
 //   DEADLINE_EXCEEDED  The listing took longer than its timeout.
+//   DATA_LOSS          The server cannot read a record.
 //   CANCELLED          The plane was closed, or the listing is no longer wanted.
 void ListBucket(NatsLoop& loop, NatsRequests& requests, const NatsBucket& bucket,
                 NatsListingRequest request, OnNatsListing done);

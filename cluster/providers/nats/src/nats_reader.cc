@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "kept_message.h"
 #include "nats_listing.h"
 
 namespace quern::cluster {
@@ -23,7 +24,7 @@ void NatsReader::Answer(BatchJournal::Reading reading, T found, Time deadline,
 
 void NatsReader::Get(const NatsBucket& bucket, const std::string& key, Duration timeout,
                      ControlPlane::GetCallback done) {
-  ReadLastMessage(requests_, bucket, key, timeout,
+  ReadKeptMessage(loop_, requests_, bucket, key, timeout,
                   [this, &bucket, key, reading = journal_.BeginReading(),
                    deadline = TimeAfter(loop_.clock().Now(), timeout),
                    done = std::move(done)](StatusOr<StoredMessage> last) mutable {

@@ -2,17 +2,21 @@
 
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
+#include <absl/strings/str_split.h>
 
+#include "kept_message.h"
 #include "nats_listing.h"
 #include "quern/cluster/control_plane_limits.h"
 
 namespace quern::cluster {
 namespace {
 
-// Reads one page. It is owned by the callback of its current request. The cursor is "NEXT LAST".
+// Reads one page. It is owned by the callback of its current request. The cursor is "NEXT LAST KEYS UNSEEN".
+// The bucket had KEYS messages at the start, of which UNSEEN were not read yet.
 class PageScan : public std::enable_shared_from_this<PageScan> {
  public:
   PageScan(NatsLoop& loop, NatsRequests& requests, BatchJournal& journal, const NatsBucket& bucket,
@@ -26,20 +30,36 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
         done_(std::move(done)) {}
 
   void Start(const std::string& cursor) {
-    if (const size_t space = cursor.find(' '); space != std::string::npos &&
-                                               absl::SimpleAtoi(cursor.substr(0, space), &next_) &&
-                                               absl::SimpleAtoi(cursor.substr(space), &last_)) {
-      first_ = next_;
-      return Read();
+    if (cursor.empty()) return FindEnd();
+    const std::vector<std::string> words = absl::StrSplit(cursor, ' ');
+    if (words.size() < 2 || !absl::SimpleAtoi(words[0], &next_) ||
+        !absl::SimpleAtoi(words[1], &last_) ||
+        (words.size() > 3 &&
+         !(absl::SimpleAtoi(words[2], &keys_) && absl::SimpleAtoi(words[3], &unseen_)))) {
+      return done_(absl::InvalidArgumentError("not the cursor of a scan"));
     }
-    if (!cursor.empty()) return done_(absl::InvalidArgumentError("not the cursor of a scan"));
-    FindEnd();
+    first_ = next_;
+    next_ > last_&& unseen_ > 0 ? ExplainUnseen() : Read();
   }
 
  private:
+  // The server skips a message that it cannot read (server/filestore.go, firstMatching). A write or a purge is
+  // another reason to miss one. This has a page of its own, so that callers get all other records first.
+  void ExplainUnseen() {
+    const auto took = [self = shared_from_this()](const StatusOr<StreamSummary>& summary) {
+      if (!summary.ok()) return self->done_(absl::UnavailableError(summary.status().message()));
+      if (summary->last_sequence != self->last_ || summary->keys < self->keys_)
+        return self->done_(RecordPage());
+      self->done_(UnreadableRecords(self->bucket_, absl::StrCat(self->unseen_, " of the records")));
+    };
+    ReadSummary(requests_, bucket_, took, timeout_ / 2);
+  }
+
   void FindEnd() {
     const auto took = [self = shared_from_this()](const StatusOr<StreamSummary>& summary) {
       if (!summary.ok()) return self->done_(absl::UnavailableError(summary.status().message()));
+      const bool counts = self->first_ == 1 && self->bucket_.max_age == Duration::zero();
+      self->unseen_ = self->keys_ = counts ? summary->keys : 0;
       self->last_ = summary->last_sequence;
       self->Read();
     };
@@ -59,7 +79,11 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
 
   void Took(StatusOr<StoredMessage> message) {
     if (!message.ok() && !absl::IsNotFound(message.status())) return done_(message.status());
-    if (!message.ok() || message->sequence > last_) return Finish();
+    if (!message.ok() || message->sequence > last_) {
+      if (unseen_ > 0) page_.cursor = CursorAt(last_ + 1);
+      return Finish();
+    }
+    if (unseen_ > 0) --unseen_;
     next_ = message->sequence + 1;
     bytes_ += message->value.size();
     if (!message->deleted) {
@@ -71,8 +95,12 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
         loop_.clock().Now() < enough_at_) {
       return Read();
     }
-    page_.cursor = absl::StrCat(next_, " ", last_);
+    page_.cursor = CursorAt(next_);
     Finish();
+  }
+
+  std::string CursorAt(uint64_t next) const {
+    return absl::StrCat(next, " ", last_, " ", keys_, " ", unseen_);
   }
 
   void Finish() {
@@ -103,6 +131,8 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
   uint64_t first_ = 1;
   uint64_t next_ = 1;
   uint64_t last_ = 0;
+  uint64_t keys_ = 0;
+  uint64_t unseen_ = 0;
   size_t reads_ = 0;
   size_t bytes_ = 0;
   RecordPage page_;

@@ -349,6 +349,11 @@ void NatsControlPlane::Session::LostWrites(NatsBucket& bucket, const char* what)
   options_.logger->Log(LogLevel::kError, what, {{"stream", bucket.stream}, {"servers", servers_}});
 }
 
+void NatsControlPlane::Session::LogDamage(const Status& why) {
+  if (std::exchange(damage_, why) == why) return;
+  options_.logger->Log(LogLevel::kError, "control plane has a damaged record", {{"why", why}});
+}
+
 // Logs each reason once, until a write has succeeded again.
 void NatsControlPlane::Session::OnTrouble(const std::string& words) {
   if (trouble_ == words) return;
@@ -411,6 +416,7 @@ void NatsControlPlane::Session::Get(Table table, std::string key, Duration timeo
     reader_.Get(bucket(table), key, timeout,
                 [this, table, done = std::move(done)](StatusOr<Record> record) {
                   if (absl::IsUnavailable(record.status())) OnUnserved(table);
+                  if (absl::IsDataLoss(record.status())) LogDamage(record.status());
                   done(std::move(record));
                 });
   });

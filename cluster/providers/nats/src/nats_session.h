@@ -90,6 +90,7 @@ class NatsControlPlane::Session {
   void Doubt(NatsBucket& bucket);
   void WentBack(NatsBucket& bucket, uint64_t sequence);
   void LostWrites(NatsBucket& bucket, const char* what);
+  void LogDamage(const Status& why);
   void OnTrouble(const std::string& words);
   void EndWatch(uint64_t id);
 
@@ -129,6 +130,7 @@ class NatsControlPlane::Session {
   int64_t set_up_try_ms_ = kNatsSetupTryMs;
   Status set_up_error_ = quern::internal::WithCause(absl::UnavailableError("no server answers"),
                                                     quern::internal::ErrorCause::kNoServer);
+  Status damage_;        // as logged last
   Status refusal_;       // reason of the last refusal that was logged
   std::string trouble_;  // why writes are refused, as logged last; empty while they succeed
 
