@@ -105,6 +105,7 @@ quern_cc_library(
     src/state_store/first_saves.cc
     src/state_store/folder_note.cc
     src/state_store/guarded_store.cc
+    src/state_store/last_save.cc
     src/state_store/region_store.cc
     src/state_store/reply_sweep.cc
     src/state_store/separate_guard.cc

@@ -15,7 +15,8 @@ constexpr mode_t kRightsOfOthers = S_IRWXG | S_IRWXO;
 
 bool IsOwnName(const std::string& name) {
   const bool is_note = name.ends_with(".census") || name.ends_with(".mark") ||
-                       name.ends_with(".members") || name.ends_with(".used");
+                       name.ends_with(".members") || name.ends_with(".used") ||
+                       name.ends_with(".saved");
   return is_note || name.starts_with("state.db") || name.starts_with("nats-server.") ||
          name == "jetstream" || name == "quern.lock" || name == "processes";
 }

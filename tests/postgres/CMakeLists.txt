@@ -18,7 +18,7 @@ quern_cc_test(
 target_compile_definitions(quern_postgres_sessions_test PRIVATE QUERN_POSTGRES_TEMPLATE="${CMAKE_CURRENT_BINARY_DIR}/data")
 quern_cc_test(
   NAME quern_store_loss_test
-  SRCS last_commit_test.cc loss_gates_test.cc store_loss_test.cc
+  SRCS last_commit_test.cc loss_gates_test.cc returning_store_test.cc store_loss_test.cc
   DEPS quern::postgres_state_store quern::local_postgres quern::node quern::control_plane_nats quern::sqlite_state_store
        quern::runtime_testing PkgConfig::QUERN_PQ PkgConfig::SQLITE3 absl::strings absl::synchronization
   LABELS integration)

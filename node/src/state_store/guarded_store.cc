@@ -41,12 +41,14 @@ class GuardedStore : public StateStore {
     if (Status lost = MayWrite(claim.id); !lost.ok()) return done(Refusal("save", claim.id, lost));
     if (FirstSaves* const first = guard_->first_saves())
       done = first->Confirming(claim.id, timeout, std::move(done));
-    store_.Save(claim, std::move(snapshot), timeout, Noted(claim, std::move(done)));
+    store_.Save(claim, std::move(snapshot), timeout,
+                Noted(claim, /*clears=*/false, std::move(done)));
   }
   void Clear(const StateClaim& claim, Duration timeout, Saved done) override {
     if (Status lost = MayWrite(claim.id); !lost.ok()) return done(Refusal("clear", claim.id, lost));
     if (FirstSaves* const first = guard_->first_saves()) first->Note(claim.id, /*is_empty=*/true);
-    store_.Clear(claim, timeout, Noted(claim, std::move(done)));
+    if (LastSave* const last = guard_->last_save()) last->NoteClearing(claim.id);
+    store_.Clear(claim, timeout, Noted(claim, /*clears=*/true, std::move(done)));
   }
   StatusOr<std::string> CommitScopeOf(const StateClaim& claim) override {
     return store_.CommitScopeOf(claim);
@@ -62,6 +64,8 @@ class GuardedStore : public StateStore {
                     done = std::move(done)](StatusOr<std::vector<StateClaim>> written) {
                      if (written.ok()) {
                        for (const StateClaim& claim : *written) guard->audit().NoteWrite(claim);
+                       if (LastSave* const last = written->empty() ? nullptr : guard->last_save())
+                         last->NoteWrite(written->back(), /*is_cleared=*/false);
                        guard->NoteWrite(cluster::CasOutcome::kApplied, /*creates=*/false);
                      } else if (absl::IsAborted(written.status())) {
                        guard->NoteVanished(revision);
@@ -121,11 +125,12 @@ class GuardedStore : public StateStore {
   }
 
   // A store cannot tell a record that has gone back from one that a newer owner has.
-  Saved Noted(const StateClaim& claim, Saved done) const {
-    return [guard = guard_, revision = claim.revision,
+  Saved Noted(const StateClaim& claim, bool clears, Saved done) const {
+    return [guard = guard_, revision = claim.revision, clears,
             done = std::move(done)](StatusOr<StateClaim> written) {
       if (written.ok()) {
         guard->audit().NoteWrite(*written);
+        if (LastSave* const last = guard->last_save()) last->NoteWrite(*written, clears);
         guard->NoteWrite(cluster::CasOutcome::kApplied, /*creates=*/false);
       } else if (absl::IsAborted(written.status())) {
         guard->NoteVanished(revision);

@@ -55,6 +55,9 @@ SeparateGuard::SeparateGuard(Options options, std::unique_ptr<StoreWitnesses> wi
     : options_(std::move(options)),
       audit_(options_.store, dynamic_cast<StateCatalog*>(&options_.store),
              [this] { return KeepsWaiting(); }),
+      last_save_(options_.last_save_path.empty()
+                     ? nullptr
+                     : LastSave::Open(options_.last_save_path, options_.logger)),
       witnesses_(std::move(witnesses)) {}
 
 StatusOr<bool> SeparateGuard::IsNewlyRestored() { return audit_.IsNewlyRestored(kAuditTimeoutMin); }
@@ -210,7 +213,8 @@ Status SeparateGuard::Audit() {
   is_wanted_ = false;
   const std::optional<uint64_t> connections = Connections();
   const StoreAudit::Request request = NextRequest(connections);
-  StatusOr<std::string> accepted = audit_.Run(request);
+  const uint64_t saves_before = last_save_ == nullptr ? 0 : last_save_->saves();
+  StatusOr<std::string> accepted = RunAudit(request);
   const bool is_leased = options_.lease == nullptr || options_.lease->is_held();
   if (accepted.ok() && !is_leased && !options_.may_be_unaudited)
     accepted = absl::UnavailableError("it has not taken the record of this cluster yet");
@@ -231,9 +235,22 @@ Status SeparateGuard::Audit() {
     const uint64_t before = std::exchange(kept_round_, audit_.mark().round);
     if (before != 0 && before != kept_round_) options_.lost_values.Drop();
     witnesses_->Keep(audit_.mark());
+    if (last_save_ != nullptr) last_save_->NotePulse(audit_.mark(), saves_before);
   }
   OnAudited(*accepted, connections);
   return absl::OkStatus();
+}
+
+StatusOr<std::string> SeparateGuard::RunAudit(StoreAudit::Request request) {
+  if (last_save_ != nullptr && !last_saved_.has_value()) {
+    const StatusOr<StoreMark> mark = last_save_->Witness(options_.store, request.timeout);
+    if (!mark.ok()) return mark.status();
+    last_saved_ = *mark;
+  }
+  if (last_saved_.has_value() && last_saved_->id != 0) request.witnessed.push_back(*last_saved_);
+  StatusOr<std::string> accepted = audit_.Run(request);
+  if (accepted.ok()) last_saved_ = StoreMark();
+  return accepted;
 }
 
 // The audit serves the calls that wait now, and no later ones.

@@ -25,6 +25,7 @@
 #include "quern/runtime/internal/store_audit.h"
 #include "quern/runtime/internal/store_probe.h"
 #include "state_store/first_saves.h"
+#include "state_store/last_save.h"
 #include "state_store/store_lease.h"
 #include "state_store/store_witnesses.h"
 
@@ -42,7 +43,8 @@ class SeparateGuard final : public cluster::StoreGuard {
     bool may_be_unaudited = false;      // such a store serves until its first audit has passed
     bool accepts_losses = false;
     std::vector<std::string> accepted_losses = {};
-    Duration audit_every;  // while the node is idle
+    Duration audit_every;             // while the node is idle
+    std::string last_save_path = {};  // for a state file whose node has a data folder
     LostValues& lost_values;
     Logger& logger;
   };
@@ -82,6 +84,8 @@ class SeparateGuard final : public cluster::StoreGuard {
   FirstSaves* first_saves() {
     return is_shared_ && probe_ == nullptr && !is_unguarded_ ? &first_saves_ : nullptr;
   }
+  // May return null. Thread-safe.
+  LastSave* last_save() const { return last_save_.get(); }
   bool has_only_async_standbys() const { return has_only_async_standbys_; }
 
  private:
@@ -103,6 +107,7 @@ class SeparateGuard final : public cluster::StoreGuard {
   void Serve();
   Time NextAudit() const;
   Status Audit();
+  StatusOr<std::string> RunAudit(StoreAudit::Request request);
   StoreAudit::Request NextRequest(std::optional<uint64_t> connections);
   void OnAudited(const std::string& accepted, std::optional<uint64_t> connections);
   void RefuseIfLossShows();
@@ -116,6 +121,7 @@ class SeparateGuard final : public cluster::StoreGuard {
   const StoreProbe* const probe_ = StoreProbe::Of(options_.store);
   StoreAudit audit_;
   FirstSaves first_saves_{options_.store, *this};
+  const std::unique_ptr<LastSave> last_save_;
   cluster::WakeEvent wake_;
   std::atomic<bool> has_written_ = false;  // since the last audit began
   std::atomic<bool> is_wanted_ = false;    // likewise: a new grain, or a refused write
@@ -131,7 +137,8 @@ class SeparateGuard final : public cluster::StoreGuard {
 
   // Used by the thread only, once it runs.
   std::unique_ptr<StoreWitnesses> witnesses_;
-  std::vector<StoreMark> witnessed_;  // not yet checked
+  std::vector<StoreMark> witnessed_;     // not yet checked
+  std::optional<StoreMark> last_saved_;  // by an earlier process; checked until an audit ends
   uint64_t kept_round_ = 0;
   std::string logged_loss_;
   Time began_at_ = {};  // of the last audit

@@ -261,8 +261,11 @@ StatusOr<std::shared_ptr<SeparateGuard>> SeparateStores::NewGuard(StateStore& st
   const std::string place =
       is_whole ? prefix + region : prefix + "." + cluster::EscapeKeyToken(options_.datacenter);
   const Duration every = std::clamp(options_.lease / 4, kIdleAuditPauseMin, kIdleAuditPauseMax);
+  const auto file = [&](const char* ending) {
+    return options_.data.empty() ? "" : options_.data + "/" + name + "." + place + ending;
+  };
   auto witnesses = StoreWitnesses::Open(
-      {.path = options_.data.empty() ? "" : options_.data + "/" + name + "." + place + ".mark",
+      {.path = file(".mark"),
        .plane = plane.is_embedded || IsStateFile(store) ? nullptr : plane.connection,
        .key = prefix + ".store_marks." + cluster::EscapeKeyToken(name) + region,
        .timeout = options_.join_timeout,
@@ -278,6 +281,7 @@ StatusOr<std::shared_ptr<SeparateGuard>> SeparateStores::NewGuard(StateStore& st
                              .accepts_losses = accepts_loss_,
                              .accepted_losses = options_.accept_loss,
                              .audit_every = every,
+                             .last_save_path = IsStateFile(store) ? file(".saved") : "",
                              .lost_values = lost_values_,
                              .logger = logger_},
       *std::move(witnesses));
