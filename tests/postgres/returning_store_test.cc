@@ -85,4 +85,59 @@ TEST_F(CrashedFolderTest, ACrashAloneIsNoLoss) {
   EXPECT_THAT(Add(*Start("cleared"), "a", 0), IsOkAndHolds(0));
 }
 
+class ReturningStoreTest : public ::testing::Test {
+ protected:
+  static bool IsLost(StoreAudit& audit) {
+    EXPECT_THAT(audit.Run({}), IsOk());
+    return !audit.loss().empty();
+  }
+  void Keep(const std::string& name) {
+    ASSERT_EQ(server_.Sql("CREATE TABLE " + name + " AS TABLE quern.grain_state"), "");
+  }
+  void Show(const std::string& name) {
+    ASSERT_EQ(
+        server_.Sql("TRUNCATE quern.grain_state; INSERT INTO quern.grain_state TABLE " + name), "");
+  }
+
+  Server server_;
+  const std::unique_ptr<PostgresStateStore> store_ = server_.Open();
+  StoreAudit finder_{*store_, store_.get()};
+  StoreAudit newcomer_{*store_, store_.get()};
+};
+
+TEST_F(ReturningStoreTest, OnlyTheIntactStoreEndsALoss) {
+  ASSERT_FALSE(IsLost(finder_));
+  Keep("old_copy");
+  ASSERT_FALSE(IsLost(finder_));
+  Keep("intact");
+  Show("old_copy");
+  ASSERT_TRUE(IsLost(finder_));
+  ASSERT_TRUE(IsLost(newcomer_));
+
+  for (StoreAudit* audit : {&newcomer_, &finder_}) {
+    Show("old_copy");
+    EXPECT_TRUE(IsLost(*audit));
+  }
+  Show("intact");
+
+  EXPECT_FALSE(IsLost(newcomer_));
+  EXPECT_FALSE(IsLost(finder_));
+  EXPECT_FALSE(IsLost(newcomer_));
+}
+
+TEST_F(ReturningStoreTest, ASaveThatOnlyTheCopyHasIsLostWithIt) {
+  ASSERT_FALSE(IsLost(finder_));
+  const StateClaim claim = Claim(*store_, "a").claim;
+  Keep("old_copy");
+  ASSERT_FALSE(IsLost(finder_));
+  Keep("intact");
+  Show("old_copy");
+  finder_.NoteWrite(Save(*store_, claim, "v").value());
+  ASSERT_TRUE(IsLost(finder_));
+
+  Show("intact");
+
+  EXPECT_TRUE(IsLost(finder_));
+}
+
 }  // namespace quern::postgres::returning_store_test

@@ -230,6 +230,9 @@ Status SeparateGuard::Audit() {
   if (request.reads_identity)
     identity_due_ = TimeAfter(ended_at_, std::max(kIdentityReadEvery, kSlowAudits * usual_time_));
   if (follows_writes) watches_until_ = TimeAfter(ended_at_, options_.audit_every);
+  const bool is_back = audit_.loss().empty() && audit_.mark().round == kept_round_;
+  if (is_back && !std::exchange(logged_loss_, "").empty())
+    options_.logger.Log(LogLevel::kInfo, "the intact store is back", {{"store", name()}});
   // Witnesses learn of no other pulses, so a copy of an idle store is as good as its original.
   if (audit_.loss().empty() && (follows_writes || audit_.mark().round != kept_round_)) {
     const uint64_t before = std::exchange(kept_round_, audit_.mark().round);

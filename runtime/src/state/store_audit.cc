@@ -24,6 +24,7 @@ struct Identity {
   uint64_t runs = 0;
   std::string loss = {};
   uint64_t highest_round = 0;  // of the witnesses of that loss
+  StoreMark proof = {};        // a pulse that the store had before that loss
 };
 
 // A mark, and what the store has been found to lack of its round.
@@ -88,16 +89,22 @@ class StoreAudit::Impl {
     bool accepts_loss = false;
     std::vector<std::string> accepted_ids = {};
     bool is_restored = false;
+    bool is_reexamined = false;  // the evidence does not rest on an earlier note
   };
   struct Decision {
     Identity identity = {};
     std::string accepted = {};
     bool begins_run = false;
+    bool needs_reexamination = false;  // then nothing was written
   };
 
   bool has_run() const { return own_.mark.position != 0; }
 
   StatusOr<bool> HasPulse(const StoreMark& mark) const;
+  Status AddEvidence(const std::vector<StoreMark>& marks, Findings& findings) const;
+  StatusOr<std::string> Reexamine(Findings findings);
+  void KeepProofs(const Identity& noted, const Findings& findings);
+  bool MustReexamine(const Identity& stored, const Findings& findings) const;
   Status CheckOwnWrites(bool reads_standbys);
   Status Pulse();
   Status SavePulse();
@@ -115,6 +122,7 @@ class StoreAudit::Impl {
   std::optional<StateClaim> pulse_claim_;  // none after a failure
   uint64_t position_sent_ = 0;
   std::string loss_;
+  std::vector<StoreMark> proofs_;  // while that lasts: the pulses that an intact store has
   std::string unnoted_;  // a loss that the identity may lack; it has no id before it is written
 };
 
@@ -122,11 +130,7 @@ class StoreAudit::Impl {
 StatusOr<std::string> StoreAudit::Impl::Run(const Request& request) {
   calls_.timeout = request.timeout;
   Findings findings{.accepts_loss = request.accepts_loss, .accepted_ids = request.accepted_ids};
-  for (const StoreMark& mark : request.witnessed) {
-    const StatusOr<bool> has_pulse = HasPulse(mark);
-    if (!has_pulse.ok()) return has_pulse.status();
-    findings.evidence.push_back({mark, *has_pulse ? "" : store_audit::kWentBack});
-  }
+  if (Status added = AddEvidence(request.witnessed, findings); !added.ok()) return added;
   if (Status checked = CheckOwnWrites(request.reads_identity); !checked.ok()) return checked;
   if (has_run() && own_.loss.empty() && findings.evidence.empty() && !request.reads_identity) {
     return std::string();
@@ -134,6 +138,43 @@ StatusOr<std::string> StoreAudit::Impl::Run(const Request& request) {
   if (unnoted_.empty()) Announce(own_.loss);
   findings.evidence.push_back(own_);
   return Reconcile(std::move(findings));
+}
+
+Status StoreAudit::Impl::AddEvidence(const std::vector<StoreMark>& marks,
+                                     Findings& findings) const {
+  for (const StoreMark& mark : marks) {
+    const StatusOr<bool> has_pulse = HasPulse(mark);
+    if (!has_pulse.ok()) return has_pulse.status();
+    findings.evidence.push_back({mark, *has_pulse ? "" : store_audit::kWentBack});
+  }
+  return absl::OkStatus();
+}
+
+// The note of a loss ends with an acceptance, with another loss, or because the intact store is back.
+bool StoreAudit::Impl::MustReexamine(const Identity& stored, const Findings& findings) const {
+  return !proofs_.empty() && stored.loss.empty() && !findings.is_reexamined;
+}
+
+// The last evidence is that of this process, which only repeats the note.
+StatusOr<std::string> StoreAudit::Impl::Reexamine(Findings findings) {
+  findings.is_reexamined = true;
+  findings.evidence.pop_back();
+  if (Status added = AddEvidence(proofs_, findings); !added.ok()) return added;
+  const StatusOr<std::string> loss = writes_.Check(calls_, /*reads_standbys=*/false);
+  if (!loss.ok()) return loss.status();
+  findings.evidence.push_back({proofs_.front(), *loss});
+  return Reconcile(std::move(findings));
+}
+
+// The first proof is the own pulse, if this process had one. A foreign store may have a note of its own cluster.
+void StoreAudit::Impl::KeepProofs(const Identity& noted, const Findings& findings) {
+  if (noted.loss.empty()) return proofs_.clear();
+  const auto keep = [this](const StoreMark& mark) {
+    if (mark.position != 0 && std::ranges::count(proofs_, mark) == 0) proofs_.push_back(mark);
+  };
+  keep(own_.mark);
+  for (const Evidence& evidence : findings.evidence) keep(evidence.mark);
+  if (proofs_.empty() || proofs_.front().id == noted.proof.id) keep(noted.proof);
 }
 
 // A claim disturbs the owner of the record, but only a claim is certain to be current.
@@ -152,6 +193,7 @@ StatusOr<bool> StoreAudit::Impl::HasPulse(const StoreMark& mark) const {
 // A write that is still there after the pulse can only be lost together with that pulse.
 Status StoreAudit::Impl::CheckOwnWrites(bool reads_standbys) {
   const uint64_t last_write = writes_.last_number();
+  const StoreMark before = own_.mark;
   if (has_run() && own_.loss.empty()) {
     if (Status pulsed = Pulse(); !pulsed.ok()) return pulsed;
   }
@@ -159,8 +201,9 @@ Status StoreAudit::Impl::CheckOwnWrites(bool reads_standbys) {
     StatusOr<std::string> loss = writes_.Check(calls_, reads_standbys);
     if (!loss.ok()) return loss.status();
     own_.loss = *std::move(loss);
+    if (!own_.loss.empty()) own_.mark = before;  // the intact store lacks the pulse after the loss
   }
-  writes_.ForgetUpTo(last_write);
+  if (own_.loss.empty()) writes_.ForgetUpTo(last_write);
   return absl::OkStatus();
 }
 
@@ -218,7 +261,10 @@ StatusOr<std::string> StoreAudit::Impl::Reconcile(Findings findings) {
   }
   const StatusOr<Decision> decision = UpdateIdentity(findings);
   if (!decision.ok()) return decision.status();
+  if (decision->needs_reexamination) return Reexamine(std::move(findings));
   const Identity& identity = decision->identity;
+  KeepProofs(identity, findings);
+  if (identity.loss.empty() && !own_.loss.empty()) writes_.ForgetUpTo(writes_.last_number());
   loss_ = identity.loss;
   unnoted_.clear();
   if (decision->begins_run || !loss_.empty()) own_ = {{identity.id, identity.round, 0}, loss_};
@@ -241,6 +287,7 @@ StatusOr<StoreAudit::Impl::Decision> StoreAudit::Impl::UpdateIdentity(const Find
     const StatusOr<StoredState> found = calls_.Find(id);
     if (!found.ok()) return found.status();
     const auto seen = AuditCalls::Decode<Identity>(found->snapshot);
+    if (MustReexamine(seen, findings)) return Decision{.needs_reexamination = true};
     Decision decision = Decide(seen, findings);
     if (decision.identity == seen) return decision;
     Announce(decision.identity.loss);
@@ -248,6 +295,7 @@ StatusOr<StoreAudit::Impl::Decision> StoreAudit::Impl::UpdateIdentity(const Find
   const StatusOr<ClaimedState> claimed = calls_.Claim(id);
   if (!claimed.ok()) return claimed.status();
   const auto stored = AuditCalls::Decode<Identity>(claimed->snapshot);
+  if (MustReexamine(stored, findings)) return Decision{.needs_reexamination = true};
   Decision decision = Decide(stored, findings);
   if (decision.identity == stored) return decision;
   Announce(decision.identity.loss);
@@ -272,7 +320,9 @@ StoreAudit::Impl::Decision StoreAudit::Impl::Decide(const Identity& stored,
     // A copy may have the note of a loss that was accepted since. Its return is another loss.
     const bool is_later = evidence.mark.round > std::max(next.round, next.highest_round);
     next.highest_round = std::max(next.highest_round, evidence.mark.round);
-    if (next.loss.empty() || is_later) next.loss = WithoutLossId(loss);
+    if (!next.loss.empty() && !is_later) continue;
+    next.loss = WithoutLossId(loss);
+    next.proof = evidence.mark;
   }
   if (LacksLossId(next.loss)) {  // callers may have seen the id of an earlier attempt
     next.loss =
