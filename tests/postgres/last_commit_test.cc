@@ -2,6 +2,7 @@
 
 #include "quern/runtime/internal/loss_id.h"
 #include "quern/runtime/internal/store_audit.h"
+#include "quern/runtime/internal/store_probe.h"
 #include "server.h"
 
 namespace quern::postgres::last_commit_test {
@@ -52,6 +53,19 @@ TEST_F(LastCommitTest, ALostRecordIsNoticed) {
   primary_->Kill();
 
   EXPECT_EQ(Loss(), "it lacks an acknowledged save of k/a");
+}
+
+TEST_F(LastCommitTest, AClaimShowsThatItsTableWasReplaced) {
+  const auto servers = [&] {
+    return quern::internal::StoreProbe::Of(*store_)->connections_opened();
+  };
+  const std::unique_ptr<Connection> restore = primary_.Connect();
+  const auto before = servers();
+  ASSERT_EQ(RunSql(*restore, "TRUNCATE quern.grain_state"), "");
+
+  Claim(*store_, "a");
+
+  EXPECT_GT(servers(), before);
 }
 
 TEST_F(LastCommitTest, RetirementsAndLaterOwnersAreNoLoss) {

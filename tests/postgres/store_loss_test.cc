@@ -231,8 +231,8 @@ TEST_F(StoreLossTest, TablesThatAreEmptiedUnderANodeAreALossAcrossItsRestart) {
 
   ASSERT_EQ(server.Sql("TRUNCATE quern.grain_state"), "");
 
-  server.Await("SELECT count(data) FROM quern.grain_state WHERE key = 'user'", "1");
   EXPECT_THAT(Count(*node, "a"), IsLost());
+  server.Await("SELECT count(data) FROM quern.grain_state WHERE key = 'user'", "1");
   node.reset();
   EXPECT_THAT(Visit("a"), IsLost());
 }

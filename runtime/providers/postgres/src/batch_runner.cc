@@ -23,6 +23,11 @@ constexpr char kHasHistory[] =
     "(SELECT true FROM {schema}.grain_json WHERE cluster = $1 ORDER BY kind LIMIT 1) OR "
     "(SELECT true FROM {schema}.grain_event WHERE cluster = $1 ORDER BY kind LIMIT 1)";
 
+// TRUNCATE and a restore give the table another file, and leave all connections open. The subquery runs after the
+// function, which has waited for their locks.
+constexpr char kWithTableFile[] =
+    "*, (SELECT pg_relation_filenode(to_regclass('{schema}.grain_state'))::bigint)";
+
 BatchResult ResultsOf(const Calls& calls, Answer answer) {
   BatchResult result{std::move(answer)};
   if (result.is_committed()) result.rows = DecodeBatch(calls, result.answer.rows);
@@ -84,24 +89,31 @@ Status BatchRunner::UseHistory() {
   return facts_.history.usable;
 }
 
-Answer BatchRunner::Invoke(const Batch& batch, const char* function,
-                           const Arguments& arguments) const {
+Answer BatchRunner::Invoke(const Batch& batch, const char* function, const Arguments& arguments) {
   const bool compresses = facts_.has_lz4 && std::ranges::any_of(batch.calls, [](const auto& call) {
                             return call->bytes() >= kCompressedFromBytes;
                           });
+  const bool claims = batch.calls.front()->operation == Operation::kClaim;
   // The functions return only the refused writes. Plain SQL has no RAISE, but this cast fails for any row.
-  const std::string columns =
-      batch.is_atomic ? absl::StrCat("('", kStaleMember, ": ' || ok)::int") : "*";
+  const std::string columns = batch.is_atomic ? absl::StrCat("('", kStaleMember, ": ' || ok)::int")
+                              : claims        ? InSchema(kWithTableFile, schema_)
+                                              : "*";
   std::string sql = absl::StrCat("SELECT ", columns, " FROM \"", schema_, "\".", function, "(",
                                  compresses ? kClusterWithLz4 : "$1");
   for (size_t i = 2; i <= arguments.size(); ++i) absl::StrAppend(&sql, ",$", i);
+  if (!claims) return batch.connection.RunOften(sql + ")", arguments, batch.patience);
   // Only the answer of a claim can exceed the buffers of a socket while rows are locked.
-  return batch.calls.front()->operation == Operation::kClaim
-             ? batch.connection.CommitThenRead(sql + ")", arguments, batch.patience)
-             : batch.connection.RunOften(sql + ")", arguments, batch.patience);
+  Answer answer = batch.connection.CommitThenRead(sql + ")", arguments, batch.patience);
+  if (answer.rows.size() == 0) return answer;
+  // The number rises first, because another sender that finds the same file answers at once.
+  if (const uint64_t file = answer.rows.Number(0, answer.rows.columns() - 1); file != table_file_) {
+    ++tables_seen_;
+    table_file_ = file;
+  }
+  return answer;
 }
 
-BatchResult BatchRunner::Apply(const Batch& batch, bool with_histories) const {
+BatchResult BatchRunner::Apply(const Batch& batch, bool with_histories) {
   Arguments arguments = {cluster_};
   arguments.emplace_back(Bigint(static_cast<uint64_t>(batch.calls.front()->operation)));
   AppendRecords(batch.calls, arguments);

@@ -51,6 +51,8 @@ class BatchRunner {
   // As PatchBases::Shorten().
   void Shorten(Call& call) { bases_.Shorten(call); }
 
+  // Returns a number that rises before a claim is answered from a table that was emptied or replaced.
+  uint64_t tables_seen() const { return tables_seen_; }
   bool keeps_rows() const { return keeps_rows_; }
   const DatabaseFacts& facts() const { return facts_; }  // at the opening
 
@@ -62,8 +64,8 @@ class BatchRunner {
     bool is_atomic = false;  // a refused write rolls the statement back
   };
 
-  Answer Invoke(const Batch& batch, const char* function, const Arguments& arguments) const;
-  BatchResult Apply(const Batch& batch, bool with_histories = false) const;
+  Answer Invoke(const Batch& batch, const char* function, const Arguments& arguments);
+  BatchResult Apply(const Batch& batch, bool with_histories = false);
   // Updates the three flags from the database.
   BatchResult Probe(const Batch& batch);
   BatchResult Claim(const Batch& batch);
@@ -86,6 +88,8 @@ class BatchRunner {
   std::atomic<bool> takes_patches_ = false;
   // Until a claim shows that the cluster has JSON or events, writes need not look at their tables.
   std::atomic<bool> has_history_ = false;
+  std::atomic<uint64_t> table_file_ = 0;  // as the last claim has shown
+  std::atomic<uint64_t> tables_seen_ = 0;
   KnownRecords known_;
   PatchBases bases_;
 };

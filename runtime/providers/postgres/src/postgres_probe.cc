@@ -65,7 +65,7 @@ void PostgresProbe::Probe(std::vector<GrainId> ids, bool reads_standbys, Duratio
 
 std::optional<uint64_t> PostgresProbe::connections_opened() const {
   if (probed_.has_pooler) return std::nullopt;
-  return probed_.connections_opened.load();
+  return probed_.connections_opened.load() + probed_.batches.tables_seen();
 }
 
 }  // namespace quern::postgres
