@@ -68,6 +68,19 @@ TEST(PostgresPatchTest, OnlyARecentBaseOfTheSameRevisionIsUsed) {
   EXPECT_TRUE(is_patch(write("c", 2)));
 }
 
+TEST(PostgresPatchTest, TheWriteOfAnErasureIsNoPatch) {
+  PatchBases bases;
+  StateSnapshot snapshot{std::string(kPatchedBytesMin, 'x'), 1, {}};
+  Call first = WriteOf({{"k", "a"}, {}, 1}, snapshot);
+  bases.Note(first, 2);
+  snapshot.marks["quern.erased"] = 1;
+
+  Call erasure = WriteOf({{"k", "a"}, {}, 2}, snapshot);
+  bases.Shorten(erasure);
+
+  EXPECT_FALSE(erasure.is_patch);
+}
+
 class PostgresLargeValueTest : public ::testing::Test {
  protected:
   // Saves the value, and then ten changes at both of its ends. Returns the bytes of log per change.

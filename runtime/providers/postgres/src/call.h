@@ -18,6 +18,7 @@
 
 #include "quern/runtime/internal/history_tables.h"
 #include "quern/runtime/internal/outside_scope.h"
+#include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/row_archive.h"
 #include "quern/runtime/internal/row_store.h"
 #include "quern/runtime/internal/state_row.h"
@@ -81,6 +82,7 @@ struct Call {
   std::optional<uint32_t> schema_version = {};  // none: the write clears the state
   std::string data = {};
   std::string marks = {};
+  uint64_t last_erasure = 0;  // as LastErasureOf()
   std::string json = {};
   std::vector<StoredEvent> events = {};
   uint64_t delete_events_to = 0;
@@ -121,6 +123,7 @@ inline Call WriteOf(StateClaim claim, StateSnapshot snapshot) {
           .schema_version = snapshot.schema_version,
           .data = std::move(snapshot.data),
           .marks = internal::EncodeMarks(snapshot.marks),
+          .last_erasure = internal::LastErasureOf(snapshot),
           .json = std::move(snapshot.json),
           .events = std::move(snapshot.events),
           .delete_events_to = std::min(snapshot.delete_events_to, internal::kEventNumberMax),

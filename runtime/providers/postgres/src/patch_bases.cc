@@ -14,6 +14,7 @@ void PatchBases::Shorten(Call& write) {
   Base base = Remove(write.claim.id);
   lock.Release();
   if (write.rows.has_value() && internal::Scrubs(*write.rows)) return;
+  if (base.last_erasure != write.last_erasure) return;  // the erased bytes would stay in `data`
   if (base.data.empty() || base.revision != write.claim.revision) return;
   const std::optional<std::string> patch = MakePatch(base.data, write.data);
   if (!patch.has_value()) return;
@@ -28,8 +29,8 @@ void PatchBases::Note(Call& write, uint64_t revision) {
   const absl::MutexLock lock(&mutex_);
   Remove(write.claim.id);
   bytes_ += write.data.size();
-  by_id_[write.claim.id] =
-      bases_.insert(bases_.end(), {write.claim.id, revision, std::move(write.data)});
+  by_id_[write.claim.id] = bases_.insert(
+      bases_.end(), {write.claim.id, revision, write.last_erasure, std::move(write.data)});
   while (bytes_ > kPatchBaseBytesMax) Remove(bases_.front().id);
 }
 

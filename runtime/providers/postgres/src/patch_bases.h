@@ -32,6 +32,7 @@ class PatchBases {
   struct Base {
     GrainId id;
     uint64_t revision = 0;
+    uint64_t last_erasure = 0;
     std::string data;
   };
 
