@@ -1,6 +1,6 @@
 quern_cc_test(
   NAME quern_delivery_test
-  SRCS delivery/job_board_test.cc delivery/machines_test.cc delivery/parked_test.cc
+  SRCS delivery/first_layouts_test.cc delivery/job_board_test.cc delivery/machines_test.cc delivery/parked_test.cc
        delivery/property_test.cc delivery/reliable_producer_test.cc
        delivery/work_pool_test.cc
   DEPS quern::channel_actors quern::runtime_testing quern::support)

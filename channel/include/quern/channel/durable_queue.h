@@ -101,7 +101,7 @@ class DurableQueue {
   StatusOr<T> Decode(const DurableRecord& record) const {
     if (record.type != view_.queue.type) return absl::DataLossError("it is a " + record.type);
     T value{};
-    if (Status read = Codec<T>::Decode(record.bytes, &value); !read.ok()) return read;
+    if (Status read = channel::DecodeStored(record.bytes, &value); !read.ok()) return read;
     return value;
   }
 

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "quern/runtime/codec.h"
+#include "quern/runtime/internal/message_type.h"
 #include "quern/runtime/status.h"
 
 namespace quern::channel {
@@ -91,6 +92,18 @@ concept CanCopy = std::is_copy_constructible_v<T> &&
                   (std::is_trivially_copy_constructible_v<T> || internal::CanEncodeAndDecode<T> ||
                    requires { typename T::element_type; });
 
+template <CanTravel T>
+inline const internal::MessageType kMessageType{&WireTypeName<T>::Get, internal::LayoutSchema<T>()};
+
+// Decodes a message that may come from a store. Also fails as MessageType::Check() does.
+template <typename T>
+Status DecodeStored(std::string_view bytes, T* value) {
+  if constexpr (CanTravel<T>) {
+    if (Status fit = kMessageType<T>.Check(bytes); !fit.ok()) return fit;
+  }
+  return Codec<T>::Decode(bytes, value);
+}
+
 // One of the types that this program uses in named channels and topics. They enter a list before main(), because
 // the check of a release runs before the program opens any channel.
 struct UsedType {
@@ -102,7 +115,7 @@ struct UsedType {
 };
 template <CanTravel T>
 Status TryDecode(std::string_view bytes) {
-  return Codec<T>::Decode(bytes, std::make_unique<T>().get());
+  return DecodeStored(bytes, std::make_unique<T>().get());
 }
 template <CanTravel T>
 inline const UsedType kUsedType{&WireTypeName<T>::Get, &TryDecode<T>};

@@ -68,7 +68,7 @@ class Marks {
   Confirmation Apply(const Batch<T>& batch, Handler&& handle) {
     return ApplyEncoded(batch.parcel, [&handle](std::string_view bytes) -> Status {
       T message{};
-      if (Status read = Codec<T>::Decode(bytes, &message); !read.ok()) return read;
+      if (Status read = channel::DecodeStored(bytes, &message); !read.ok()) return read;
       if constexpr (std::is_void_v<std::invoke_result_t<Handler&, T>>) {
         handle(std::move(message));
         return absl::OkStatus();

@@ -29,6 +29,7 @@
 
 #include "quern/channel/delivery/internal/work_pool_core.h"
 #include "quern/channel/delivery/work_pool_options.h"
+#include "quern/channel/internal/value_type.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/future.h"
@@ -81,7 +82,7 @@ class WorkPool {
     if constexpr (kCanPark) {
       type.decode_job = [](std::string_view bytes) -> StatusOr<std::shared_ptr<delivery::AnyJob>> {
         Job job{};
-        if (Status read = Codec<Job>::Decode(bytes, &job); !read.ok()) return read;
+        if (Status read = channel::DecodeStored(bytes, &job); !read.ok()) return read;
         return std::make_shared<TypedJob>(std::move(job), nullptr);
       };
     }
