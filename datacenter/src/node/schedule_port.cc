@@ -181,13 +181,6 @@ bool SchedulePort::IsHostedInOtherHome(const GrainId& receiver) const {
   return found != others_.end() && std::ranges::count(found->second.kinds, receiver.kind) > 0;
 }
 
-std::string SchedulePort::PossibleGlobalHomeOf(const GrainId& receiver) const {
-  const absl::ReaderMutexLock lock(&mutex_);
-  if (closed_ || IsHosted(receiver.kind)) return "";
-  std::string home = finder_.FixedHomeOf(receiver);
-  return with_shards_.contains(home) ? home : "";
-}
-
 bool SchedulePort::IsHosted(const std::string& kind) const {
   return own_kinds_.contains(kind) || std::ranges::any_of(others_, [&kind](const auto& other) {
            return std::ranges::count(other.second.kinds, kind) > 0;

@@ -47,7 +47,6 @@ class SchedulePort final : public quern::internal::ScheduleHomes,
   // FixedHomes
   StatusOr<std::string> OtherHomeOf(const GrainId& receiver) const override;
   bool IsHostedInOtherHome(const GrainId& receiver) const override;
-  std::string PossibleGlobalHomeOf(const GrainId& receiver) const override;
 
   // SchedulePeers
   std::shared_ptr<const support::SchedulePlaces> Places() const override;

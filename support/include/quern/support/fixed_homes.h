@@ -30,10 +30,6 @@ class FixedHomes {
   // Returns true if there is such a datacenter, and it hosts the kind of the receiver. Without a host, a kind
   // with GrainScope::kDatacenter looks like one with fixed homes.
   virtual bool IsHostedInOtherHome(const GrainId& receiver) const = 0;
-
-  // Without any host, a kind with GrainScope::kGlobal looks like that, too. Returns the home whose shard may
-  // then hold the schedules of the receiver, or "".
-  virtual std::string PossibleGlobalHomeOf(const GrainId& receiver) const = 0;
 };
 
 }  // namespace quern::support
