@@ -1,15 +1,19 @@
 // A tell that is delayed on its way is never handled after a later one of its sender.
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "quern/quern.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/network_inbox.h"
+#include "quern/runtime/router.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/step_system.h"
 #include "quern/testing/test_cluster.h"
@@ -31,28 +35,39 @@ struct TapeApi : Protocol<void(Digit), void(Visit)> {
 struct World {
   std::map<std::string, std::string> tapes;  // the digits that each has got
   bool has_store = true;
+  bool is_store_busy = false;  // tells wait for that without a limit
+  bool ends_at_once = false;  //PROBE
+  bool is_slow = false;  //PROBE
 };
 
 struct Tape : Grain<TapeApi> {
   explicit Tape(World* its_world) : world(its_world) {}
 
   Status OnActivate() override {
+    if (world->ends_at_once) DeactivateSoon();  //PROBE
+    if (world->is_store_busy) {
+      return quern::internal::WithCause(
+          WithReason(absl::UnavailableError("busy store"), Reason::kStorageUnavailable),
+          quern::internal::ErrorCause::kStoreBusy, "100");
+    }
     if (world->has_store) return absl::OkStatus();
     return WithReason(absl::UnavailableError("no store"), Reason::kStorageUnavailable);
   }
   void On(const Digit& digit) { world->tapes[id().key] += std::to_string(digit.value); }
-  void On(const Visit& visit) {
+  void On(const Visit& visit, Context& context) {
+    if (world->is_slow) context.Sleep(2s).IgnoreError();  //PROBE
     if (visit.ends) DeactivateSoon();
   }
 
   World* const world;
 };
 
-struct PenApi : Protocol<void(Digit)> {
+struct PenApi : Protocol<void(Digit), void(Visit)> {
   static constexpr std::string_view kKind = "pen";
 };
 struct Pen : Grain<PenApi> {
   void On(const Digit& digit, Context& context) { context.Grain<TapeApi>(id().key).Tell(digit); }
+  void On(const Visit&) { DeactivateSoon(); }
 };
 
 // Each grain is placed where it is called. Node 0 of the senders hosts no tapes.
@@ -132,6 +147,109 @@ TEST_F(ForwardedTellTest, TheTellsOfACrashedGrainNeverFollowThoseOfItsSuccessor)
   ExpectTapes(::testing::AnyOf("012", "02"));
 }
 
+TEST_F(ForwardedTellTest, DISABLED_AGrainThatMovesIsNotOvertakenAfterACrashInAnotherDatacenter) {
+  Start(1, {"callers", "hosts"});
+  MoveTapes(5, 6);
+  TellAll<TapeApi>(6, Visit{.ends = true});
+  world_.has_store = false;
+  TellAll<PenApi>(0, Digit{1});
+  cluster_->Crash(5);
+  TellAll<PenApi>(0, Visit{.ends = true});
+  cluster_->RunFor(3s);
+
+  world_.has_store = true;
+  TellAll<PenApi>(3, Digit{2});
+
+  ExpectTapes(::testing::AnyOf("012", "02"));
+}
+
+TEST_F(ForwardedTellTest, DISABLED_TellsThatANodeHasPassedOnLongBeforeItsLeaveComeFirst) {
+  Start(1);
+  MoveTapes(1, 2);
+  TellAll<TapeApi>(2, Visit{.ends = true});
+  world_.is_store_busy = true;
+  TellAll<TapeApi>(0, Digit{1});
+  ASSERT_THAT(cluster_->Stop(1), IsOk());
+  cluster_->RunFor(40s);
+
+  cluster_->Pause(2);
+  world_.is_store_busy = false;
+  TellAll<TapeApi>(0, Digit{2});
+  cluster_->Resume(2);
+
+  ExpectTapes("012");
+}
+
+TEST_F(ForwardedTellTest, DISABLED_TellsThatWaitInTheFormerHolderOfAHomeComeFirst) {
+  Start(1, {"callers", "former", "next"});
+  TellAll<TapeApi>(4, Visit{});
+  cluster_->RunFor(3s);
+  TellAll<TapeApi>(0, Digit{0});
+  TellAll<TapeApi>(4, Visit{.ends = true});
+  world_.has_store = false;
+  TellAll<TapeApi>(0, Digit{1});
+  ASSERT_THAT(cluster_->DrainDatacenter("former", "next"), IsOk());
+  cluster_->RunFor(8s);
+
+  cluster_->Pause(4);
+  cluster_->RunFor(500ms);
+  world_.has_store = true;
+  TellAll<TapeApi>(0, Digit{2});
+  cluster_->RunFor(1s);
+  cluster_->Resume(4);
+
+  ExpectTapes("012");
+}
+
+//PROBE-BEGIN
+TEST_F(ForwardedTellTest, DISABLED_TwoMoves) {
+  Start(1);
+  TellAll<TapeApi>(1, Visit{});
+  TellAll<PenApi>(0, Digit{0});
+  world_.is_slow = true;
+  TellAll<TapeApi>(1, Visit{.ends = true});
+  world_.is_slow = false;
+  world_.has_store = false;
+  TellAll<PenApi>(0, Digit{1});
+  TellAll<PenApi>(0, Visit{.ends = true});
+  cluster_->RunFor(2s);
+  cluster_->Pause(1);
+  world_.has_store = true;
+  TellAll<TapeApi>(2, Visit{});
+  for (int key = 0; key < kTapes; ++key)
+    cluster_->system(2).network_port().Deactivate({"tape", std::to_string(key)}, absl::OkStatus());
+  cluster_->RunFor(500ms);
+  TellAll<PenApi>(3, Digit{2});
+  cluster_->Resume(1);
+
+  ExpectTapes("012");
+}
+
+TEST_F(ForwardedTellTest, DISABLED_HomeAndSenderMove) {
+  Start(1, {"callers", "former", "next"});
+  TellAll<TapeApi>(4, Visit{});
+  cluster_->RunFor(3s);
+  TellAll<PenApi>(0, Digit{0});
+  world_.is_slow = true;
+  TellAll<TapeApi>(4, Visit{.ends = true});
+  world_.is_slow = false;
+  world_.has_store = false;
+  TellAll<PenApi>(0, Digit{1});
+  TellAll<PenApi>(0, Visit{.ends = true});
+  cluster_->RunFor(2s);
+  ASSERT_THAT(cluster_->DrainDatacenter("former", "next"), IsOk());
+  cluster_->RunFor(8s);
+  cluster_->Pause(4);
+  cluster_->RunFor(500ms);
+  world_.has_store = true;
+  TellAll<PenApi>(3, Digit{2});
+  cluster_->RunFor(1s);
+  cluster_->Resume(4);
+
+  ExpectTapes("012");
+}
+//PROBE-END
+
 struct TapeActor : Actor<TapeApi> {
   explicit TapeActor(World* its_world) : world(its_world) {}
   void On(const Digit& digit) const { world->tapes["actor"] += std::to_string(digit.value); }
@@ -139,6 +257,41 @@ struct TapeActor : Actor<TapeApi> {
 
   World* const world;
 };
+
+// Returns a tell as it comes from a peer. The digit is also the epoch of its sender.
+RemoteMessage Decode(NetworkInbox& inbox, int32_t digit) {
+  std::string body;
+  Codec<Digit>::Encode({digit}, &body);
+  const SenderStamp sender{{"pen", "a"}, {.counter = static_cast<uint64_t>(digit)}};
+  const Headers headers;
+  ArrivedMessage arrived{"tape", Codec<Digit>::kName, body, kNever, sender, {}, headers, nullptr};
+  return inbox.Decode(arrived).value();
+}
+
+// The key function lets the tell of the successor pass while the router has the late one.
+TEST_F(ForwardedTellTest, DISABLED_ARouterRefusesATellIfItsSenderIsSupersededBeforeItsDelivery) {
+  for (const std::string routee : {"actor", "0"}) {
+    Start(1);
+    TellAll<TapeApi>(1, Visit{});
+    System& system = cluster_->system(1);
+    std::function<void()> overtake;
+    const auto key = [&](const Digit&) {
+      if (overtake) std::exchange(overtake, nullptr)();
+      return std::string();
+    };
+    const RouterOptions options{.strategy = Routing::kConsistentHash, .key = RouteBy<TapeApi>(key)};
+    const Ref<TapeApi> tape = routee == "actor" ? system.Spawn<TapeActor>(routee, &world_).value()
+                                                : system.Grain<TapeApi>(routee);
+    const auto router = system.RouteOver<TapeApi>("router", options, {tape}).value();
+    const auto inbox = NetworkInbox::For(system.network_port());
+    overtake = [&] { inbox->DeliverToActor(router.path(), Decode(*inbox, 2)); };
+
+    inbox->DeliverToActor(router.path(), Decode(*inbox, 1));
+    cluster_->RunFor(1s);
+
+    EXPECT_EQ(world_.tapes[routee], "2") << routee;
+  }
+}
 
 // Two readers decode the tells of two activations, and the later one delivers first.
 TEST(SenderFenceTest, ATellIsRefusedIfItsSenderIsSupersededBeforeItsDelivery) {
@@ -149,21 +302,13 @@ TEST(SenderFenceTest, ATellIsRefusedIfItsSenderIsSupersededBeforeItsDelivery) {
   const std::string actor(system.Spawn<TapeActor>("actor", &world).value().path());
   NetworkPort& port = system.network_port();
   const auto inbox = NetworkInbox::For(port);
-  const auto decode = [&](int32_t digit) {
-    std::string body;
-    Codec<Digit>::Encode({digit}, &body);
-    const SenderStamp sender{{"pen", "a"}, {.counter = static_cast<uint64_t>(digit)}};
-    const Headers headers;
-    ArrivedMessage arrived{"tape", Codec<Digit>::kName, body, kNever, sender, {}, headers, nullptr};
-    return inbox->Decode(arrived).value();
-  };
-  RemoteMessage late_for_grain = decode(1);
-  RemoteMessage late_for_actor = decode(1);
-  RemoteMessage next = decode(2);
+  RemoteMessage late_for_grain = Decode(*inbox, 1);
+  RemoteMessage late_for_actor = Decode(*inbox, 1);
+  RemoteMessage next = Decode(*inbox, 2);
 
   port.DeliverToGrain({"tape", "grain"}, std::nullopt, next);
   port.DeliverToGrain({"tape", "grain"}, std::nullopt, late_for_grain);
-  inbox->DeliverToActor(actor, decode(2));
+  inbox->DeliverToActor(actor, Decode(*inbox, 2));
   inbox->DeliverToActor(actor, std::move(late_for_actor));
   system.RunFor(1s);
 
