@@ -9,8 +9,10 @@
 #include "grain/required_keys.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
+#include "network/sender_fence.h"
 #include "quern/runtime/grain_finder.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/delivery_fence.h"
 #include "scheduler/own_thread.h"
 #include "scheduler/worker.h"
 
@@ -174,9 +176,14 @@ TellResult GrainProxyCell::Route(RemoteMessage message) {
 }
 
 TellResult GrainProxyCell::Deliver(RemoteMessage message) {
-  if (direct_route_.PostStamped(message.get())) {
-    std::move(message).release();
-    return TellResult::kAccepted;
+  const bool is_fenced = IsFenced(*message.get());  // a RouterCell has passed it on from a peer
+  {
+    const SenderFence fence(grains().sender_epochs(), message);
+    if (fence.has_refused()) return TellResult::kUnreachable;
+    if (direct_route_.PostStamped(message.get())) {
+      std::move(message).release();
+      return TellResult::kAccepted;
+    }
   }
   GrainHost& host = grains().grain_host();
   if (grains().stopping() && !host.TakesWhileStopping(*message.get()) && !IsHookOfNode(grains())) {
@@ -186,6 +193,7 @@ TellResult GrainProxyCell::Deliver(RemoteMessage message) {
   // Stateless workers are always local.
   if (grains().grain_kinds().FindStateless(id_.kind) == nullptr) {
     if (const RouterSlot::Use router = grains().router().Enter()) {
+      if (is_fenced) FenceAtDelivery(message);
       Status cycle = CheckAskers(*message.get(), id_);
       if (cycle.ok()) return router->RouteGrain(id_, std::move(message));
       std::move(message).Fail(std::move(cycle));

@@ -12,6 +12,7 @@
 #include "cell/mailbox_cell.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/route_load.h"
+#include "network/sender_fence.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/router_access.h"
 #include "quern/runtime/limits.h"
@@ -26,6 +27,15 @@ uint64_t Hash(std::string_view text) { return XXH3_64bits(text.data(), text.size
 
 bool IsReliableBatch(const Signature& signature) {
   return signature.message_name.starts_with("quern::Batch<");
+}
+
+// The node of a remote routee checks the epoch of the sender again.
+TellResult PostTo(CellServices& services, const Routee& routee, Envelope* envelope) {
+  if (!IsFenced(*envelope) || routee.fences) return routee.cell->Post(envelope);
+  SenderFence fence(SenderEpochsOf(services), envelope);
+  if (fence.has_refused()) return TellResult::kUnreachable;
+  if (routee.actor == nullptr) fence.Open();
+  return routee.cell->Post(envelope);
 }
 
 }  // namespace
@@ -119,11 +129,18 @@ Routee RouterCell::NewRoutee(CellPtr<Cell> cell, std::string ring_name, std::str
       router != nullptr ? &router->pool() : dynamic_cast<const MailboxCell*>(cell.get());
   const ActorNode* actor = AsActor(cell.get());
   std::shared_ptr<RouteeWatch> watch;
-  if (auto* remote = dynamic_cast<RemoteActorCell*>(cell.get()); remote != nullptr) {
+  auto* const remote = dynamic_cast<RemoteActorCell*>(cell.get());
+  const bool is_grain = remote == nullptr && dynamic_cast<ProxyCell*>(cell.get()) != nullptr;
+  if (remote != nullptr) {
     watch = RouteeWatch::Start(CellPtr<RemoteActorCell>::Share(remote), std::move(remote_name));
   }
-  return {std::move(cell), local,           std::move(ring_name), std::make_shared<RouteLoad>(),
-          actor,           std::move(watch)};
+  return {std::move(cell),
+          local,
+          std::move(ring_name),
+          std::make_shared<RouteLoad>(),
+          actor,
+          std::move(watch),
+          router != nullptr || is_grain};
 }
 
 void RouterCell::LookUpIfDue(const Routee& lost) {
@@ -329,7 +346,7 @@ TellResult RouterCell::ToOne(Envelope* envelope, const Table& table, bool at_ran
   }
   if (chosen == nullptr) return NoRoutees(envelope);
   if (saw_dead) Prune();
-  return chosen->cell->Post(envelope);
+  return PostTo(services_, *chosen, envelope);
 }
 
 // Removes dead routees from the table. The caller still reads the old one, so that is freed when
@@ -351,7 +368,7 @@ TellResult RouterCell::ByKey(Envelope* envelope, const Table& table) {
   for (size_t i = 0; i < table.ring.size(); ++i, ++at) {
     if (at == table.ring.end()) at = table.ring.begin();
     const Routee& routee = table.routees[at->second];
-    if (table.Uses(routee)) return routee.cell->Post(envelope);
+    if (table.Uses(routee)) return PostTo(services_, routee, envelope);
   }
   return NoRoutees(envelope);
 }
@@ -374,7 +391,7 @@ TellResult RouterCell::ToLeast(Envelope* envelope, const Table& table) {
   }
   if (least == nullptr) return NoRoutees(envelope);
   RouteLoad::Begin(least->load, *envelope);
-  return least->cell->Post(envelope);
+  return PostTo(services_, *least, envelope);
 }
 
 TellResult RouterCell::ToAll(Envelope* envelope, const Table& table) {
@@ -383,21 +400,29 @@ TellResult RouterCell::ToAll(Envelope* envelope, const Table& table) {
     return CannotCopy(envelope, "the message cannot be copied");
   }
   std::unique_ptr<Envelope, void (*)(Envelope*)> original(
-      envelope, [](Envelope* e) { DropEnvelope(e, absl::OkStatus()); });
+      nullptr, [](Envelope* e) { DropEnvelope(e, absl::OkStatus()); });
+  SenderFence fence(SenderEpochsOf(services_), envelope);  // the copies have no epoch
+  if (fence.has_refused()) return TellResult::kUnreachable;
+  original.reset(envelope);
   // kStopped only if every routee has stopped: a full mailbox may have room for the next message.
   TellResult result = TellResult::kStopped;
   bool living = false;
   for (const Routee& routee : table.routees) {
+    if (routee.actor == nullptr) fence.Open();
     if (!table.Uses(routee)) continue;
     living = true;
     Envelope* copy = nullptr;
     const std::exception_ptr thrown =
         Caught([&] { copy = entry->copy(envelope->message(), /*ask=*/false); });
-    if (thrown != nullptr) return Threw(original.release(), thrown, "the copy of the message");
+    if (thrown != nullptr) {
+      fence.Open();
+      return Threw(original.release(), thrown, "the copy of the message");
+    }
     CopyOrigin(*envelope, *copy);
     const TellResult one = routee.cell->Post(copy);
     if (result != TellResult::kAccepted && one != TellResult::kStopped) result = one;
   }
+  fence.Open();
   if (!living) return NoRoutees(original.release());
   return result;
 }
@@ -408,6 +433,8 @@ TellResult RouterCell::ToFirstAnswer(Envelope* envelope, const Table& table) {
   if (entry == nullptr || entry->copy == nullptr) {
     return CannotCopy(envelope, "the message cannot be copied");
   }
+  if (SenderFence(SenderEpochsOf(services_), envelope).has_refused())
+    return TellResult::kUnreachable;
   std::vector<CellPtr<Cell>> living;
   for (const Routee& routee : table.routees) {
     if (table.Uses(routee)) living.push_back(routee.cell);

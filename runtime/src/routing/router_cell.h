@@ -44,6 +44,7 @@ struct Routee {
   std::shared_ptr<RouteLoad> load;     // for kLeastMailbox
   const ActorNode* actor = nullptr;    // null: not an actor of this process
   std::shared_ptr<RouteeWatch> watch;  // only for an actor on another node
+  bool fences = false;  // it checks the epoch of a sender itself: a router or a grain
 
   // Returns false once it is known to have stopped.
   bool alive() const;

@@ -36,8 +36,8 @@ struct World {
   std::map<std::string, std::string> tapes;  // the digits that each has got
   bool has_store = true;
   bool is_store_busy = false;  // tells wait for that without a limit
-  bool ends_at_once = false;  //PROBE
-  bool is_slow = false;  //PROBE
+  bool ends_at_once = false;   //PROBE
+  bool is_slow = false;        //PROBE
 };
 
 struct Tape : Grain<TapeApi> {
@@ -269,7 +269,7 @@ RemoteMessage Decode(NetworkInbox& inbox, int32_t digit) {
 }
 
 // The key function lets the tell of the successor pass while the router has the late one.
-TEST_F(ForwardedTellTest, DISABLED_ARouterRefusesATellIfItsSenderIsSupersededBeforeItsDelivery) {
+TEST_F(ForwardedTellTest, ARouterRefusesATellIfItsSenderIsSupersededBeforeItsDelivery) {
   for (const std::string routee : {"actor", "0"}) {
     Start(1);
     TellAll<TapeApi>(1, Visit{});
