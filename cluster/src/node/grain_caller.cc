@@ -242,7 +242,7 @@ void GrainCaller::OnRemoved(const remoting::ProcessId& process) {
   impl_->locations().RetireProcess(process);
 }
 void GrainCaller::OnGrainsGone(const remoting::ProcessId& process) {
-  impl_->lines().OnGrainsGone(process);
+  impl_->locations().RetireProcess(process);
 }
 std::function<bool()> GrainCaller::EarlierCallsHaveEnded() {
   return impl_->shards().EarlierCallsHaveEnded();

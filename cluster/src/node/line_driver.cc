@@ -70,13 +70,6 @@ void LineDriver::FlushTellsOf(const GrainId& sender, const Epoch& epoch,
   }
 }
 
-// Once the process has had time to pass on what it was sent, a flush would only find it gone.
-void LineDriver::OnGrainsGone(const remoting::ProcessId& process) {
-  locations_.RetireProcess(process);
-  Later(options_.tell_patience,
-        [process](LineDriver& self) { self.locations_.EraseRetired(process); });
-}
-
 void LineDriver::Stop() {
   encoder_.Stop();
   flusher_->Stop();

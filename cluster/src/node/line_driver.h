@@ -29,10 +29,9 @@ class LineDriver : public std::enable_shared_from_this<LineDriver> {
   CallSender& sender() { return *sender_; }
   CallerShards& shards() { return shards_; }
 
-  // These four act as those of GrainCaller.
+  // These three act as those of GrainCaller.
   void Flush(const GrainId& id, const Epoch& addressed, Flushed done);
   void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done);
-  void OnGrainsGone(const remoting::ProcessId& process);
   void Stop();
 
   // Queues a call. The first call in the line has the grain located. It also revokes direct delivery

@@ -108,7 +108,7 @@ class NodeImpl : public Node,
   }
   HomeObserver& home_observer() override { return *relocator_; }
   void ForgetLocations(const remoting::ProcessId& process) override {
-    caller_->ForgetProcess(process);
+    caller_->OnGrainsGone(process);
   }
   bool HasLease() const override { return !context_.fence.IsUp(); }
   void SetUnfit(bool unfit) override {

@@ -147,7 +147,7 @@ TEST_F(ForwardedTellTest, TheTellsOfACrashedGrainNeverFollowThoseOfItsSuccessor)
   ExpectTapes(::testing::AnyOf("012", "02"));
 }
 
-TEST_F(ForwardedTellTest, DISABLED_AGrainThatMovesIsNotOvertakenAfterACrashInAnotherDatacenter) {
+TEST_F(ForwardedTellTest, AGrainThatMovesIsNotOvertakenAfterACrashInAnotherDatacenter) {
   Start(1, {"callers", "hosts"});
   MoveTapes(5, 6);
   TellAll<TapeApi>(6, Visit{.ends = true});
@@ -163,7 +163,7 @@ TEST_F(ForwardedTellTest, DISABLED_AGrainThatMovesIsNotOvertakenAfterACrashInAno
   ExpectTapes(::testing::AnyOf("012", "02"));
 }
 
-TEST_F(ForwardedTellTest, DISABLED_TellsThatANodeHasPassedOnLongBeforeItsLeaveComeFirst) {
+TEST_F(ForwardedTellTest, TellsThatANodeHasPassedOnLongBeforeItsLeaveComeFirst) {
   Start(1);
   MoveTapes(1, 2);
   TellAll<TapeApi>(2, Visit{.ends = true});
@@ -180,7 +180,7 @@ TEST_F(ForwardedTellTest, DISABLED_TellsThatANodeHasPassedOnLongBeforeItsLeaveCo
   ExpectTapes("012");
 }
 
-TEST_F(ForwardedTellTest, DISABLED_TellsThatWaitInTheFormerHolderOfAHomeComeFirst) {
+TEST_F(ForwardedTellTest, TellsThatWaitInTheFormerHolderOfAHomeComeFirst) {
   Start(1, {"callers", "former", "next"});
   TellAll<TapeApi>(4, Visit{});
   cluster_->RunFor(3s);
