@@ -42,6 +42,16 @@ def states_in(path):
                                 "AND kind != 'quern.store' ORDER BY kind, key").fetchall()
 
 
+def jobs_in(path):
+    """Yields the frames with a job in a backup, without their hashes (export_format.h)."""
+    data = path.read_bytes().split(b"\n", 1)[1]
+    while data:
+        end = 8 + int.from_bytes(data[:8], "little")
+        if data.startswith(b"quern.store.job", 16):
+            yield data[8:end]
+        data = data[end + 8:]
+
+
 def ask_jetstream(url, subject, root="$JS.API", **request):
     host, port = url.split("@")[1].split(":")
     with socket.create_connection((host, int(port)), PATIENCE) as connection, connection.makefile("rw", newline="") as server:
@@ -73,12 +83,13 @@ class Servers:
             self.processes.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd="/", **options))
         until(name, is_ready)
 
-    def nats(self, name="nats", domain=""):
+    def nats(self, name="nats", domain="", subscribe=">"):
         if name not in self.urls:
             port = free_port()
             config = self.folder / f"{name}.conf"
             config.write_text(f'listen: "127.0.0.1:{port}"\njetstream {{ store_dir: "{self.folder / name}", domain: "{domain}" }}\n'
-                              f'authorization {{ user: bank, password: "{PASSWORD}" }}\n')
+                              f'authorization {{ users: [{{ user: bank, password: "{PASSWORD}", '
+                              f'permissions: {{ subscribe: {json.dumps(subscribe.split())} }} }}] }}\n')
             self.start(name, [os.environ.get("QUERN_NATS_SERVER", "nats-server"), "-c", config], lambda: listens(port))
             self.urls[name] = f"nats://bank:{PASSWORD}@127.0.0.1:{port}"
         return self.urls[name]

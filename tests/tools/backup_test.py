@@ -1,13 +1,26 @@
 """quern backup, restore and migrate, with real servers and the nodes of bank_node.cc."""
 
+import contextlib
 import gzip
+import itertools
 import os
 import pathlib
 import re
 import threading
 import unittest
 
-from backup_harness import ACCOUNTS, BACKUPS, OLD_EXPORT, PASSWORD, SERVERS, BackupTest, ask_jetstream, limit_files, states_in
+from backup_harness import (
+    ACCOUNTS,
+    BACKUPS,
+    OLD_EXPORT,
+    PASSWORD,
+    SERVERS,
+    BackupTest,
+    ask_jetstream,
+    jobs_in,
+    limit_files,
+    states_in,
+)
 from harness import PATIENCE, run, unique_name, until
 
 
@@ -44,24 +57,51 @@ class LiveTest(BackupTest):
     def test_backups_of_etcd_balance_under_transfers(self):
         self.assert_backups_balance(SERVERS.etcd())
 
-    def test_a_job_that_may_be_missing_refuses_a_backup_unless_the_file_may_say_so(self):
-        backup = ("backup", self.file, "--from", SERVERS.postgres(), "--control-plane", SERVERS.nats())
+    @contextlib.contextmanager
+    def jobs_passing(self, plane):
+        """Yields the arguments of a backup, while the account 0 counts the jobs that are sent, and 1 their effects."""
         ends = threading.Event()
 
         def work():
-            while not ends.is_set():
-                bank.do("send", 1)
-                bank.do("take", 1)
+            for number in itertools.takewhile(lambda _: not ends.is_set(), itertools.count(1)):
+                bank.do("job", number)
 
-        with self.bank(SERVERS.postgres(), CONTROL_PLANE=SERVERS.nats()) as bank:
-            bank.do("open", ACCOUNTS)
+        with self.bank(SERVERS.postgres(), CONTROL_PLANE=plane) as bank:
+            bank.do("job", 0)
             (worker := threading.Thread(target=work)).start()
             try:
-                until("a refusal", lambda: "a job was sent and finished" in run(*backup, env=self.variables).stderr)
-                until("a warning", lambda: "not those of one moment" in self.quern(*backup, "--allow-inconsistent"))
+                yield "backup", self.file, "--from", SERVERS.postgres(), "--control-plane", plane
             finally:
                 ends.set()
                 worker.join()
+
+    def assert_backups_have_the_waiting_jobs(self, plane):
+        files = []
+        with self.jobs_passing(plane) as backup:
+            for i in range(min(BACKUPS, 8)):
+                self.assertNotIn("warning", self.quern(*backup))
+                files.append(pathlib.Path(self.file).rename(f"{self.file}.{i}"))
+
+        for file in files:
+            self.quern("restore", str(file), "--to", self.data("restored"), "--replace", "--states-only")
+            with self.bank(self.data("restored")) as bank:
+                sent, done = (int(bank.do("balance", account)) for account in (0, 1))
+            jobs = [int(number) for number in re.findall(rb"<(\d+)>", b" ".join(jobs_in(file)))]
+            without_effect = [job for job in jobs if job >= done]
+            self.assertEqual(without_effect[:sent - done], list(range(done, sent)))
+            self.assertEqual(without_effect, sorted(without_effect))
+            self.assertEqual(len(jobs), len(set(jobs)))
+
+    def test_backups_under_a_stream_of_jobs_have_each_job_whose_effect_they_lack(self):
+        self.assert_backups_have_the_waiting_jobs(SERVERS.nats())
+
+    def test_backups_hear_the_jobs_of_a_jetstream_domain(self):
+        self.assert_backups_have_the_waiting_jobs(SERVERS.nats("east", domain="east"))
+
+    def test_jobs_that_cannot_be_heard_refuse_a_backup_unless_the_file_may_say_so(self):
+        with self.jobs_passing(SERVERS.nats("strict", subscribe="_INBOX.> kvev.>")) as backup:
+            until("a refusal", lambda: "allowed to subscribe to *.job" in run(*backup, env=self.variables).stderr)
+            until("a warning", lambda: "not those of one moment" in self.quern(*backup, "--allow-inconsistent"))
 
         self.assertNotIn("warning", self.quern(*backup))
 

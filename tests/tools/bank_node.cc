@@ -10,6 +10,7 @@
 //   widen N    gives N accounts a note of 8,000 bytes
 //   send N     queues the jobs 0 to N - 1
 //   take N     takes N jobs, and prints them
+//   job N      queues the job <N>, adds a cent to the account 0 and then to 1, and finishes the job
 //   cart N     adds N to a global cart and to a mirrored one, and prints both
 //   diary N    records N events, and prints the numbers of replayed and of projected events, and of diaries
 //              that a query finds; it needs QUERN_BANK_DIARY
@@ -271,6 +272,7 @@ class Bank {
     }
     if (command == "spread") Spread();
     if (command == "send") Send(n);
+    if (command == "job") SendAndFinish(n);
     if (command == "park") Park("customer/" + std::to_string(n));
     return "OK";
   }
@@ -380,6 +382,13 @@ class Bank {
   void Send(int count) {
     const auto jobs = system_.Send<std::string>("letters", {.delivery = kDurable}).value();
     for (int i = 0; i < count; ++i) QUERN_CHECK(jobs.Send(std::to_string(i)).accepted());
+  }
+
+  void SendAndFinish(int number) {
+    const auto jobs = system_.Send<std::string>("letters", {.delivery = kDurable}).value();
+    QUERN_CHECK(jobs.Send("<" + std::to_string(number) + ">").accepted());
+    for (const int account : {0, 1}) QUERN_CHECK(At(account).Ask(Deposit{1}, kPatience).ok());
+    Take(1);
   }
 
   std::string Take(int count) {

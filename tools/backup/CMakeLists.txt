@@ -3,7 +3,7 @@ set(sources)
 set(stores)
 set(definitions)
 if(TARGET quern_control_plane_nats)
-  list(APPEND sources nats_queues.cc nats_store.cc nats_stream.cc)
+  list(APPEND sources heard_jobs.cc nats_queues.cc nats_store.cc nats_stream.cc)
   list(APPEND stores quern::control_plane_nats quern::channel_nats quern::tools_replicas Boost::headers)
   list(APPEND definitions QUERN_TOOL_HAS_NATS)
 endif()
@@ -32,6 +32,7 @@ quern_cc_library(
     control_records.h
     epoch_marks.h
     finished_records.h
+    heard_jobs.h
     home_patterns.h
     nats_stream.h
     noted_loss.h

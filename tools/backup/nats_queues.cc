@@ -9,11 +9,13 @@
 #include <boost/json/serialize.hpp>
 
 #include "jetstream_format.h"
+#include "jetstream_subjects.h"
 #include "json_fields.h"
 #include "quern/channel/internal/jetstream_names.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/cluster/internal/nats_servers.h"
 #include "quern/runtime/codec.h"
+#include "tools/backup/heard_jobs.h"
 #include "tools/backup/nats_stream.h"
 #include "tools/backup/parts.h"
 #include "tools/backup/queues.h"
@@ -62,16 +64,51 @@ bool IsParkedFor(const std::set<std::string>& grains, const StoredState& part) {
   return grains.contains(route.substr(0, route.rfind(" to " + letter.receiver)));
 }
 
+// Returns the subject to which the jobs of a stream are sent, which may name a domain, and the room for them.
+HeardJobs::Source SourceOf(const std::string& stream, const NatsStream::Info& info) {
+  jetstream::StreamRoots roots;
+  roots.Learn(boost::json::serialize(info.config));
+  const uint64_t limit = cluster::NumberOf(info.config, "max_msgs");  // 0 without a limit
+  return {.stream = stream,
+          .subject = roots.Of(stream) + ".job",
+          .room = limit == 0 ? UINT64_MAX : limit - std::min(limit, info.messages)};
+}
+
 class NatsQueues final : public Queues {
  public:
-  NatsQueues(JetStreamApi& api, std::string place) : api_(api), place_(std::move(place)) {}
+  NatsQueues(JetStreamApi& api, cluster::NatsClient::Options servers, std::string place)
+      : api_(api), servers_(std::move(servers)), place_(std::move(place)) {}
 
   Status ReadNew(RecordBackup which, const RecordVisitor& visit) override {
-    missed_jobs_ = 0;
     return ForEachStream(which, [&](NatsStream& stream) { return Read(which, stream, visit); });
   }
 
-  uint64_t missed_jobs() const override { return missed_jobs_; }
+  Status ReadBeforeMoment(const RecordVisitor& visit) override {
+    std::vector<HeardJobs::Source> sources;
+    Status described = ForEachStream(RecordBackup::kQueue, [&](NatsStream& stream) {
+      const StatusOr<NatsStream::Info> info = stream.Describe();
+      if (info.ok()) sources.push_back(SourceOf(stream.name(), *info));
+      return info.status();
+    });
+    if (!described.ok()) return described;
+    heard_.Start(servers_, sources);
+    return ReadNew(RecordBackup::kQueue, visit);
+  }
+
+  // A job that was sent and finished between the two reads leaves a gap in the sequences of its queue.
+  StatusOr<std::string> ReadAfterMoment(const RecordVisitor& visit) override {
+    is_after_moment_ = true;
+    Status status = ReadNew(RecordBackup::kQueue, visit);
+    is_after_moment_ = false;
+    heard_.Stop(/*awaits_last=*/status.ok() && !gaps_.empty());
+    std::string doubt;
+    for (const auto& [stream, finished] : gaps_) {
+      if (status.ok()) status = VisitHeard(stream, nullptr, visit);
+      if (doubt.empty()) doubt = heard_.Doubt(stream, finished);
+    }
+    if (!status.ok()) return status;
+    return doubt;
+  }
 
   StatusOr<size_t> Count(RecordBackup which) override {
     size_t messages = 0;
@@ -160,17 +197,35 @@ class NatsQueues final : public Queues {
       StatusOr<NatsStream::Message> message = stream.Next(next);
       if (!message.ok() && !absl::IsNotFound(message.status())) return message.status();
       const uint64_t found = message.ok() ? message->sequence : info->last + 1;
-      if (is_queue) missed_jobs_ += found - next;
+      if (is_after_moment_ && found > next) gaps_[stream.name()] += found - next;
       next = found;
       if (!message.ok()) break;
       ++next;
-      StoredState part =
-          Part(is_queue ? kJobPart : kMessagePart, is_queue ? stream.name() : message->subject,
-               std::move(message->payload));
-      if (!is_queue) part.snapshot.marks = {{"sequence", message->sequence}};
+      if (is_queue) {
+        status = VisitJob(stream.name(), *std::move(message), visit);
+        continue;
+      }
+      StoredState part = Part(kMessagePart, message->subject, std::move(message->payload));
+      part.snapshot.marks = {{"sequence", message->sequence}};
       status = visit(part);
     }
     return status;
+  }
+
+  // After a gap, the jobs that were heard before this one precede it.
+  Status VisitJob(const std::string& stream, NatsStream::Message job, const RecordVisitor& visit) {
+    if (!heard_.NoteRead(stream, job, is_after_moment_)) return absl::OkStatus();
+    const Status earlier = gaps_.contains(stream) ? VisitHeard(stream, &job, visit) : Status();
+    return earlier.ok() ? visit(Part(kJobPart, stream, std::move(job.payload))) : earlier;
+  }
+
+  Status VisitHeard(const std::string& stream, const NatsStream::Message* before,
+                    const RecordVisitor& visit) {
+    for (std::string& payload : heard_.Take(stream, before)) {
+      if (Status visited = visit(Part(kJobPart, stream, std::move(payload))); !visited.ok())
+        return visited;
+    }
+    return absl::OkStatus();
   }
 
   Status Write(const StoredState& part, uint64_t replicas) {
@@ -193,16 +248,23 @@ class NatsQueues final : public Queues {
   }
 
   JetStreamApi& api_;
+  const cluster::NatsClient::Options servers_;
   const std::string place_;
   std::map<std::string, uint64_t> next_;  // per stream, the first sequence that was not read
-  uint64_t missed_jobs_ = 0;
+  HeardJobs heard_;
+  bool is_after_moment_ = false;          // during ReadAfterMoment()
+  std::map<std::string, uint64_t> gaps_;  // per stream, the jobs that it has found finished
   std::map<std::string, Target> targets_;
 };
 
 }  // namespace
 
-std::unique_ptr<Queues> NatsQueuesOf(JetStreamApi& api, const std::string& place) {
-  return std::make_unique<NatsQueues>(api, place);
+std::unique_ptr<Queues> NatsQueuesOf(JetStreamApi& api, const std::string& url,
+                                     const cluster::NatsSecurity& security,
+                                     const std::string& place) {
+  return std::make_unique<NatsQueues>(
+      api, cluster::NatsClient::Options{.url = url, .security = security, .logger = &NullLogger()},
+      place);
 }
 
 }  // namespace quern::tools

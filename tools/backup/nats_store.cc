@@ -37,7 +37,7 @@ class NatsStore final : public PlaneStore {
       : PlaneStore(std::move(name), owner, ""),
         route_(std::move(route)),
         api_(std::move(api)),
-        queues_(NatsQueuesOf(api_, owner.Place())) {}
+        queues_(NatsQueuesOf(api_, route_.url, route_.security, owner.Place())) {}
   ~NatsStore() override { Close(); }
 
   StatusOr<bool> ReadMoment(bool must_agree, const RecordVisitor& visit) override {

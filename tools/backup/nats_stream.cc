@@ -11,6 +11,19 @@
 #include "quern/runtime/random.h"
 
 namespace quern::tools {
+namespace {
+
+std::string IdOf(const boost::json::object& message) {
+  constexpr std::string_view kLabel = "\nNats-Msg-Id: ";
+  std::string headers;
+  absl::Base64Unescape(cluster::TextOf(message, "hdrs"), &headers);
+  const size_t found = headers.find(kLabel);
+  if (found == headers.npos) return {};
+  headers.erase(0, found + kLabel.size());
+  return headers.substr(0, headers.find('\r'));
+}
+
+}  // namespace
 
 StatusOr<NatsStream::Info> NatsStream::Describe() {
   const StatusOr<boost::json::object> answer = api_.Ask("STREAM.INFO." + name_, {});
@@ -40,7 +53,7 @@ StatusOr<NatsStream::Message> NatsStream::Next(uint64_t sequence) {
     return absl::FailedPreconditionError("JetStream returns a malformed message of " + name_);
   }
   return Message{WithRoot(name_, cluster::TextOf(*found, "subject")),
-                 cluster::NumberOf(*found, "seq"), std::move(payload)};
+                 cluster::NumberOf(*found, "seq"), std::move(payload), IdOf(*found)};
 }
 
 std::string NatsStream::WithRoot(const std::string& root, const std::string& subject) const {

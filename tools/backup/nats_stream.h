@@ -28,6 +28,7 @@ class NatsStream {
     std::string subject;
     uint64_t sequence = 0;
     std::string payload;
+    std::string id = {};  // its header Nats-Msg-Id, if it was read
   };
   using Visitor = std::function<Status(Message)>;
 

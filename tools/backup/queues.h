@@ -14,6 +14,10 @@
 #include "quern/cluster/internal/record_classes.h"
 #include "tools/backup/store.h"
 
+namespace quern::cluster {
+struct NatsSecurity;
+}  // namespace quern::cluster
+
 namespace quern::tools {
 
 using cluster::internal::RecordBackup;
@@ -26,8 +30,12 @@ class Queues {
   // jobs and the messages of logs that an earlier call has shown, and takes no job.
   virtual Status ReadNew(RecordBackup which, const RecordVisitor& visit) = 0;
 
-  // Returns the number of jobs that the last ReadNew() has found to be sent and finished since the one before.
-  virtual uint64_t missed_jobs() const = 0;
+  // Reads the new jobs directly before the moment of the states, and listens for further ones. Call it once.
+  virtual Status ReadBeforeMoment(const RecordVisitor& visit) = 0;
+
+  // Reads the jobs that were sent since ReadBeforeMoment(), including the finished ones. Returns why one may be
+  // missing, or "".
+  virtual StatusOr<std::string> ReadAfterMoment(const RecordVisitor& visit) = 0;
 
   // Returns the number of messages in the streams of a class.
   virtual StatusOr<size_t> Count(RecordBackup which) = 0;
@@ -40,8 +48,10 @@ class Queues {
 
 class JetStreamApi;
 
-// Returns the queues of a place on these servers. `api` must outlive them.
-std::unique_ptr<Queues> NatsQueuesOf(JetStreamApi& api, const std::string& place);
+// Returns the queues of a place on the servers at `url`. `api` is connected to those, and must outlive the queues.
+std::unique_ptr<Queues> NatsQueuesOf(JetStreamApi& api, const std::string& url,
+                                     const cluster::NatsSecurity& security,
+                                     const std::string& place);
 
 }  // namespace quern::tools
 

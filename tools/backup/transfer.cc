@@ -74,8 +74,7 @@ Status CheckPlaneIsNamed(const ClusterData& data, const OpenData& from) {
       "--control-plane, or add --states-only");
 }
 
-// Reads the jobs directly before and after the moment of the states. A job that waits at that moment is missed only
-// if it is both sent and finished between the two reads, which leaves a gap in the sequences of its queue.
+// Reads the jobs around the moment of the states, so that the backup has each job that waits at that moment.
 class JobsOfMoment {
  public:
   // `queues` may be null.
@@ -85,19 +84,20 @@ class JobsOfMoment {
   // The second read takes the jobs that have arrived during a long first one.
   Status ReadBefore(RecordBackup others) {
     Status read = ReadAll(others);
-    return read.ok() && queues_ != nullptr ? queues_->ReadNew(RecordBackup::kQueue, visit_) : read;
+    return read.ok() && queues_ != nullptr ? queues_->ReadBeforeMoment(visit_) : read;
   }
 
   // Only the first call reads.
   Status ReadAfter() {
     if (queues_ == nullptr || std::exchange(has_read_after_, true)) return absl::OkStatus();
-    if (Status read = queues_->ReadNew(RecordBackup::kQueue, visit_); !read.ok()) return read;
-    is_complete_ = queues_->missed_jobs() == 0;
+    const StatusOr<std::string> doubt = queues_->ReadAfterMoment(visit_);
+    if (!doubt.ok()) return doubt.status();
+    is_complete_ = doubt->empty();
     if (is_complete_ || !must_agree_) return absl::OkStatus();
     return absl::AbortedError(
-        "a job was sent and finished around the snapshot of the states, so the backup could lack "
-        "both the job "
-        "and its effect: try again, stop the senders, or use quern backup --allow-inconsistent");
+        "a job was sent and finished around the snapshot of the states, and " + *doubt +
+        ", so the backup could lack both the job and its effect: try again, stop the senders, or "
+        "use quern backup --allow-inconsistent");
   }
 
   // Reads the new jobs, and the streams of another class.

@@ -123,10 +123,17 @@ class Client final : public NatsClient {
     inboxes_.erase(std::stoull(subject.substr(inbox_prefix_.size())));
   }
 
+  void Listen(std::string subject, Listener on_message) override {
+    const uint64_t id = ++last_inbox_;
+    inboxes_[id] = {nullptr, connection_.Subscribe(std::move(subject), id, /*bounded=*/false),
+                    std::move(on_message)};
+  }
+
  private:
   struct Inbox {
     std::function<void(const Message&)> on_message;
     std::unique_ptr<NatsConnection::Subscription> subscription;
+    Listener listener = nullptr;  // instead of on_message
   };
 
   using Done = std::function<void(StatusOr<std::string_view>)>;
@@ -163,6 +170,11 @@ class Client final : public NatsClient {
     const auto found = inboxes_.find(receiver);
     if (found == inboxes_.end()) return;
     const auto length = static_cast<size_t>(natsMsg_GetDataLength(message));
+    if (const Listener& listener = found->second.listener) {
+      const char* id = nullptr;
+      natsMsgHeader_Get(message, "Nats-Msg-Id", &id);
+      return listener(View(id), {natsMsg_GetData(message), length});
+    }
     const char* status = nullptr;
     if (length == 0) natsMsgHeader_Get(message, "Status", &status);
     const auto on_message = found->second.on_message;  // it may close the inbox

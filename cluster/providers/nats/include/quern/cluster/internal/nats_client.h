@@ -85,6 +85,11 @@ class NatsClient {
   // Subscribes to a new, unique subject, and returns that. The caller bounds what is sent there.
   virtual std::string OpenInbox(std::function<void(const Message&)> on_message) = 0;
   virtual void CloseInbox(const std::string& subject) = 0;
+
+  // Subscribes to `subject` for the life of the client. `on_message` gets the header Nats-Msg-Id and the
+  // payload. Messages are lost while there is no connection.
+  using Listener = std::function<void(std::string_view id, std::string_view payload)>;
+  virtual void Listen(std::string subject, Listener on_message) = 0;
 };
 
 }  // namespace quern::cluster
