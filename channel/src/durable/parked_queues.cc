@@ -12,8 +12,6 @@
 namespace quern::durable {
 namespace {
 
-constexpr char kLogOfTopics[] = "topics";  // the default of Topics::SetDurableStore()
-
 Status NoStoreToParkIn() {
   return absl::FailedPreconditionError(
       "there is no durable store: run the node with a NATS control plane, or call "
@@ -45,6 +43,10 @@ std::shared_ptr<DurableStore> ParkedQueues::store() const {
 
 void ParkedQueues::Watch(std::string_view name, std::string_view type) {
   const absl::MutexLock lock(&mutex_);
+  if (type == kLogType) {
+    unread_.try_emplace(std::string(name));
+    return;
+  }
   if (queues_.size() >= kChannelsMax && name != kParkedQueue) return;
   const auto [queue, added] = queues_.try_emplace(std::string(name));
   queue->second.type = type;
@@ -116,17 +118,20 @@ std::map<std::string, QueueDepth> ParkedQueues::Depths() const {
 bool ParkedQueues::BeginCount() {
   const std::shared_ptr<DurableStore> open = store();
   std::map<std::string, Queue> queues;
-  bool finds_unread = false;
+  std::vector<std::string> logs;
   {
     const absl::MutexLock lock(&mutex_);
     if (open == nullptr || counting_ != 0 || context_.Now() < next_count_) return false;
     next_count_ = TimeAfter(context_.Now(), durable_limits::kParkedCountInterval);
     queues = queues_;
     std::erase_if(queues, [](const auto& entry) { return !entry.second.is_open; });
-    finds_unread = std::exchange(wants_unread_, false);
-    counting_ = queues.size() + (finds_unread ? 2 : 1);
+    finds_unread_ = std::exchange(wants_unread_, false);
+    for (const auto& [log, names] : unread_) {
+      if (finds_unread_) logs.push_back(log);
+    }
+    counting_ = queues.size() + logs.size() + 1;
   }
-  if (finds_unread) FindUnread(open);
+  for (const std::string& log : logs) FindUnread(*open, log);
   List(*open, durable_limits::kCallTimeout,
        [self = shared_from_this()](const Status& listed) { self->EndCall(listed); });
   for (const auto& entry : queues) {
@@ -139,30 +144,29 @@ bool ParkedQueues::BeginCount() {
 }
 
 // A listing would create a log that is missing. The store outlives its callbacks, which must not own it.
-void ParkedQueues::FindUnread(const std::shared_ptr<DurableStore>& store) {
-  const auto listed = std::bind_front(&ParkedQueues::OnLogListed, shared_from_this());
-  store->Peek({.name = kLogOfTopics, .pattern = ">", .count = 1}, durable_limits::kCallTimeout,
-              [open = store.get(), listed](const StatusOr<std::vector<StoredRecord>>& any) {
-                if (any.ok() && any->empty()) return listed(StoreListing());
-                if (!any.ok() && !absl::IsUnimplemented(any.status())) return listed(any.status());
-                open->List({.log = {kLogOfTopics},
-                            .saved_after = WallTime::min(),
-                            .any_lag = true,
-                            .only_reads = true},
-                           durable_limits::kCallTimeout, listed);
-              });
+void ParkedQueues::FindUnread(DurableStore& store, const std::string& log) {
+  const auto listed = std::bind_front(&ParkedQueues::OnLogListed, shared_from_this(), log);
+  store.Peek(
+      {.name = log, .pattern = ">", .count = 1}, durable_limits::kCallTimeout,
+      [open = &store, log, listed](const StatusOr<std::vector<StoredRecord>>& any) {
+        if (any.ok() && any->empty()) return listed(StoreListing());
+        if (!any.ok() && !absl::IsUnimplemented(any.status())) return listed(any.status());
+        open->List(
+            {.log = {log}, .saved_after = WallTime::min(), .any_lag = true, .only_reads = true},
+            durable_limits::kCallTimeout, listed);
+      });
 }
 
 // A dropped name has the position 0, and the notes of names lie beyond the end.
-void ParkedQueues::OnLogListed(const StatusOr<StoreListing>& listing) {
+void ParkedQueues::OnLogListed(const std::string& log, const StatusOr<StoreListing>& listing) {
   {
     const absl::MutexLock lock(&mutex_);
-    if (!stopped_) unread_at_ = context_.Now();
     if (listing.ok()) {
-      unread_.clear();
+      std::vector<std::string>& names = unread_[log];
+      names.clear();
       for (const LogPosition& position : listing->positions) {
         if (position.next != 0 && std::max(position.unread, listing->first) < listing->end)
-          unread_.push_back(position.subscriber);
+          names.push_back(position.subscriber);
       }
     }
   }
@@ -171,7 +175,9 @@ void ParkedQueues::OnLogListed(const StatusOr<StoreListing>& listing) {
 
 std::vector<std::string> ParkedQueues::NamesWithUnread() const {
   const absl::MutexLock lock(&mutex_);
-  return unread_;
+  std::vector<std::string> all;
+  for (const auto& [log, names] : unread_) all.insert(all.end(), names.begin(), names.end());
+  return all;
 }
 
 // The last number stays while the store is unavailable, so that an alert does not end.
@@ -190,6 +196,7 @@ void ParkedQueues::EndCall(const Status& result) {
     if (--counting_ == 0 && !stopped_) {
       counted_status_ = std::exchange(counting_status_, absl::OkStatus());
       counted_at_ = context_.Now();
+      if (finds_unread_) unread_at_ = counted_at_;
     }
   }
   counted_.NotifyAll();

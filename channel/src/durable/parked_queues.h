@@ -25,6 +25,10 @@
 
 namespace quern::durable {
 
+inline constexpr char kDefaultLog[] = "topics";  // that of Topics::SetDurableStore()
+// The type with which HubHooks::on_queue names another log of topics.
+inline constexpr std::string_view kLogType = "quern.LogOfTopics";
+
 class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
  public:
   // The clock and the logger are used until Stop().
@@ -36,7 +40,7 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   bool has_store() const;
 
   // Includes a queue in Count(). A count creates its queue, so kParkedQueue is left out until the
-  // System has a use for it.
+  // System has a use for it. With kLogType, it includes a log in NamesWithUnread().
   void Watch(std::string_view name, std::string_view type);
 
   // These are as in Parking.
@@ -81,9 +85,9 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   // Replaces the queues that are not open by those of the store that are not empty.
   void List(DurableStore& store, Duration timeout, const Route::Done& done);
   void OnListed(const std::vector<ListedQueue>& listed);
-  // Looks for unread messages of topics, as one call of a count.
-  void FindUnread(const std::shared_ptr<DurableStore>& store);
-  void OnLogListed(const StatusOr<StoreListing>& listing);
+  // Looks for unread messages in a log, as one call of a count.
+  void FindUnread(DurableStore& store, const std::string& log);
+  void OnLogListed(const std::string& log, const StatusOr<StoreListing>& listing);
   void OnAdded(const std::string& source, const std::string& why, const Status& added);
 
   const channel::WaitContext context_;
@@ -95,11 +99,14 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   std::map<std::string, Queue> queues_ ABSL_GUARDED_BY(mutex_);
   size_t counting_ ABSL_GUARDED_BY(mutex_) = 0;  // calls of the store
   Time next_count_ ABSL_GUARDED_BY(mutex_) = Time::min();
-  Status counting_status_ ABSL_GUARDED_BY(mutex_);           // of the count under way
-  Status counted_status_ ABSL_GUARDED_BY(mutex_);            // of the last one that has ended
-  Time counted_at_ ABSL_GUARDED_BY(mutex_) = Time::min();    // its end
-  bool wants_unread_ ABSL_GUARDED_BY(mutex_) = false;        // from the next count
-  std::vector<std::string> unread_ ABSL_GUARDED_BY(mutex_);  // names of subscriptions
+  Status counting_status_ ABSL_GUARDED_BY(mutex_);         // of the count under way
+  Status counted_status_ ABSL_GUARDED_BY(mutex_);          // of the last one that has ended
+  Time counted_at_ ABSL_GUARDED_BY(mutex_) = Time::min();  // its end
+  bool wants_unread_ ABSL_GUARDED_BY(mutex_) = false;      // from the next count
+  bool finds_unread_ ABSL_GUARDED_BY(mutex_) = false;      // the count under way
+  // Per log, the names of the subscriptions with unread messages.
+  std::map<std::string, std::vector<std::string>> unread_ ABSL_GUARDED_BY(mutex_) = {
+      {kDefaultLog, {}}};
   Time unread_at_ ABSL_GUARDED_BY(mutex_) = Time::min();
   Throttle successes_ ABSL_GUARDED_BY(mutex_);
   Throttle failures_ ABSL_GUARDED_BY(mutex_);

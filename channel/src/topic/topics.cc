@@ -6,6 +6,7 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "durable/parked_queues.h"
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/gossip/gossip.h"
 #include "quern/runtime/internal/cause.h"
@@ -140,6 +141,8 @@ Status Topics::SetDurableStore(std::shared_ptr<DurableStore> store, LogSpec log)
   if (Status valid = durable::CheckLog(log); !valid.ok()) {
     return durable::Explain(valid, "durable log", log.name);
   }
+  if (log.name != durable::kDefaultLog && state_->hooks.on_queue != nullptr)
+    state_->hooks.on_queue(log.name, durable::kLogType);
   auto next = std::make_unique<topic::TopicLog>(std::move(store), std::move(log),
                                                 state_->broker->context());
   const absl::MutexLock lock(&state_->mutex);

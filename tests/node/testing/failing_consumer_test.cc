@@ -14,6 +14,7 @@
 #include "quern/channel/delivery/reliable_producer.h"
 #include "quern/channel/delivery/work_pool.h"
 #include "quern/channel/internal/parking.h"
+#include "quern/channel/system_channels.h"
 #include "quern/channels.h"
 #include "quern/named_actors.h"
 #include "quern/outbox.h"
@@ -173,6 +174,18 @@ TEST_F(FailingConsumerTest, ASubscriptionIsUnfinishedUntilItHasReadItsTopics) {
   EXPECT_THAT(unread(), ElementsAre("writer"));
   ASSERT_THAT(RowsAfterTheOutage(), ElementsAre(1));
   EXPECT_THAT(unread(), ElementsAre());
+}
+
+TEST_F(FailingConsumerTest, ASubscriptionIsUnfinishedInALogWithAnotherName) {
+  auto& parking = system_.Service<durable::Parking>();
+  const auto store = system_.Service<SystemChannels>().durable_store();
+  ASSERT_THAT(system_.topics().SetDurableStore(store, {.name = "archive"}), IsOk());
+  ASSERT_THAT(system_.topics().Subscribe<Row>("rows", writer_, {.name = "writer"}), IsOk());
+
+  ASSERT_THAT(system_.topics().Publish("rows", Row{1}, {.durable = true}).status(), IsOk());
+
+  EXPECT_THAT(parking.CountUnfinished(1s), IsOk());
+  EXPECT_THAT(parking.NamesWithUnread(), ElementsAre("writer"));
 }
 
 TEST_F(FailingConsumerTest, ADurableChannelParksItsJobsAndLosesNothing) {
