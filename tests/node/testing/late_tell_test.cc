@@ -36,15 +36,12 @@ struct World {
   std::map<std::string, std::string> tapes;  // the digits that each has got
   bool has_store = true;
   bool is_store_busy = false;  // tells wait for that without a limit
-  bool ends_at_once = false;   //PROBE
-  bool is_slow = false;        //PROBE
 };
 
 struct Tape : Grain<TapeApi> {
   explicit Tape(World* its_world) : world(its_world) {}
 
   Status OnActivate() override {
-    if (world->ends_at_once) DeactivateSoon();  //PROBE
     if (world->is_store_busy) {
       return quern::internal::WithCause(
           WithReason(absl::UnavailableError("busy store"), Reason::kStorageUnavailable),
@@ -54,8 +51,7 @@ struct Tape : Grain<TapeApi> {
     return WithReason(absl::UnavailableError("no store"), Reason::kStorageUnavailable);
   }
   void On(const Digit& digit) { world->tapes[id().key] += std::to_string(digit.value); }
-  void On(const Visit& visit, Context& context) {
-    if (world->is_slow) context.Sleep(2s).IgnoreError();  //PROBE
+  void On(const Visit& visit) {
     if (visit.ends) DeactivateSoon();
   }
 
@@ -200,55 +196,6 @@ TEST_F(ForwardedTellTest, TellsThatWaitInTheFormerHolderOfAHomeComeFirst) {
 
   ExpectTapes("012");
 }
-
-//PROBE-BEGIN
-TEST_F(ForwardedTellTest, DISABLED_TwoMoves) {
-  Start(1);
-  TellAll<TapeApi>(1, Visit{});
-  TellAll<PenApi>(0, Digit{0});
-  world_.is_slow = true;
-  TellAll<TapeApi>(1, Visit{.ends = true});
-  world_.is_slow = false;
-  world_.has_store = false;
-  TellAll<PenApi>(0, Digit{1});
-  TellAll<PenApi>(0, Visit{.ends = true});
-  cluster_->RunFor(2s);
-  cluster_->Pause(1);
-  world_.has_store = true;
-  TellAll<TapeApi>(2, Visit{});
-  for (int key = 0; key < kTapes; ++key)
-    cluster_->system(2).network_port().Deactivate({"tape", std::to_string(key)}, absl::OkStatus());
-  cluster_->RunFor(500ms);
-  TellAll<PenApi>(3, Digit{2});
-  cluster_->Resume(1);
-
-  ExpectTapes("012");
-}
-
-TEST_F(ForwardedTellTest, DISABLED_HomeAndSenderMove) {
-  Start(1, {"callers", "former", "next"});
-  TellAll<TapeApi>(4, Visit{});
-  cluster_->RunFor(3s);
-  TellAll<PenApi>(0, Digit{0});
-  world_.is_slow = true;
-  TellAll<TapeApi>(4, Visit{.ends = true});
-  world_.is_slow = false;
-  world_.has_store = false;
-  TellAll<PenApi>(0, Digit{1});
-  TellAll<PenApi>(0, Visit{.ends = true});
-  cluster_->RunFor(2s);
-  ASSERT_THAT(cluster_->DrainDatacenter("former", "next"), IsOk());
-  cluster_->RunFor(8s);
-  cluster_->Pause(4);
-  cluster_->RunFor(500ms);
-  world_.has_store = true;
-  TellAll<PenApi>(3, Digit{2});
-  cluster_->RunFor(1s);
-  cluster_->Resume(4);
-
-  ExpectTapes("012");
-}
-//PROBE-END
 
 struct TapeActor : Actor<TapeApi> {
   explicit TapeActor(World* its_world) : world(its_world) {}
