@@ -1,12 +1,18 @@
 // The hosts that still forward messages of an activation that has ended: this one, and those that have
 // announced it to this member as the owner of a partition. A caller that locates the successor flushes
-// that host first (ARCHITECTURE.md, D16). Each is remembered for one to two times kTellPatience.
+// these hosts first (ARCHITECTURE.md, D16). Each is remembered for one to two times kTellPatience.
+//
+// A period keeps only the first and the last activation of each host. A flush of the first covers
+// all that the host forwards. The last is for callers that forward a later activation themselves.
 
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_FORWARDERS_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_FORWARDERS_H_
 
+#include <algorithm>
+#include <functional>
 #include <unordered_map>
 #include <utility>
+#include <vector>
 
 #include "directory/directory_core.h"
 #include "directory/located.h"
@@ -28,14 +34,15 @@ class Forwarders {
   // Repeats the announcements to new owners. It precedes the reports, without which they serve nothing.
   // `before` is null if a view was skipped.
   void OnView(const PartitionMap* before) {
-    for (const Hosts* hosts : {&older_, &newer_}) {
-      for (const auto& [id, host] : *hosts) {
-        if (host.peer.process_id != core_.self) continue;
+    for (const Period* period : {&older_, &newer_}) {
+      for (const auto& [id, entry] : *period) {
         const uint32_t partition = PartitionOf(id, *core_.view);
         const Member* const owner = core_.map.Owner(partition);
         const Member* const former = before == nullptr ? nullptr : before->Owner(partition);
         const bool stays = owner != nullptr && former != nullptr && owner->peer() == former->peer();
-        if (!stays) SendToOwner(id, host.epoch);
+        for (const Location& host : entry.hosts) {
+          if (!stays && host.peer.process_id == core_.self) SendToOwner(id, host.epoch);
+        }
       }
     }
   }
@@ -46,37 +53,49 @@ class Forwarders {
       Remember(*id, {from.advertised_address, from.process_id}, FromProto(announced.epoch()));
   }
 
-  // Sets LocateReply::previous, if there is such a host. The messages of one that has crashed may be under way.
+  // Sets LocateReply::previous, if there are such hosts. The messages of one that has crashed may be under way.
   void AddTo(const GrainId& id, v1::LocateReply* reply) const {
-    const Host* const host = Find(id);
-    if (host == nullptr || host->peer.address.empty()) return;
-    SetLocation({.peer = host->peer, .epoch = host->epoch}, reply->mutable_previous());
+    std::vector<Location> hosts = Find(id);
+    std::erase_if(hosts, [](const Location& host) { return host.peer.address.empty(); });
+    std::ranges::sort(hosts, std::greater<>(), &Location::epoch);
+    SetForwarders(hosts, reply);
   }
 
   void Reset() {
-    newer_ = Hosts();
-    older_ = Hosts();
+    newer_ = Period();
+    older_ = Period();
   }
 
  private:
-  struct Host {
-    remoting::PeerAddress peer;
-    Epoch epoch;
-    LocalActivations::Claim claim;  // only the owner's answer names this host
+  struct Entry {
+    std::vector<Location> hosts;    // by rising epoch
+    LocalActivations::Claim claim;  // only the owner's answer names them
   };
-  using Hosts = std::unordered_map<GrainId, Host, GrainIdHash>;
+  using Period = std::unordered_map<GrainId, Entry, GrainIdHash>;
 
-  const Host* Find(const GrainId& id) const {
-    const Hosts& hosts = newer_.contains(id) ? newer_ : older_;
-    const auto found = hosts.find(id);
-    return found == hosts.end() ? nullptr : &found->second;
+  std::vector<Location> Find(const GrainId& id) const {
+    std::vector<Location> hosts;
+    for (const Period* period : {&older_, &newer_}) {
+      const auto found = period->find(id);
+      if (found == period->end()) continue;
+      hosts.insert(hosts.end(), found->second.hosts.begin(), found->second.hosts.end());
+    }
+    return hosts;
   }
 
   void Remember(const GrainId& id, const remoting::PeerAddress& peer, const Epoch& epoch) {
-    const Host* const known = Find(id);
-    if ((known != nullptr && known->epoch >= epoch) || newer_.size() >= kAnnouncedMovesMax) return;
+    if (std::ranges::count(Find(id), epoch, &Location::epoch) != 0) return;
     if (newer_.empty() && older_.empty()) AgeLater();
-    newer_[id] = {peer, epoch, core_.local->Take(id)};
+    if (!newer_.contains(id)) {
+      if (newer_.size() >= kAnnouncedMovesMax) return;
+      newer_[id].claim = core_.local->Take(id);
+    }
+    std::vector<Location>& hosts = newer_[id].hosts;
+    hosts.insert(std::ranges::upper_bound(hosts, epoch, {}, &Location::epoch),
+                 Location{.peer = peer, .epoch = epoch});
+    if (std::ranges::count(hosts, peer, &Location::peer) <= 2) return;
+    const auto first = std::ranges::find(hosts, peer, &Location::peer);
+    hosts.erase(std::ranges::find(first + 1, hosts.end(), peer, &Location::peer));
   }
 
   void SendToOwner(const GrainId& id, const Epoch& epoch) {
@@ -97,8 +116,8 @@ class Forwarders {
   }
 
   DirectoryCore& core_;
-  Hosts newer_;
-  Hosts older_;
+  Period newer_;
+  Period older_;
 };
 
 }  // namespace quern::cluster::internal

@@ -3,7 +3,13 @@
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_LOCATED_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_LOCATED_H_
 
+#include <algorithm>
 #include <memory>
+#include <ranges>
+#include <utility>
+#include <vector>
+
+#include <google/protobuf/unknown_field_set.h>
 
 #include "quern/cluster/location_cache.h"
 #include "quern/cluster/process_id.h"
@@ -11,6 +17,26 @@
 #include "quern/cluster/wire_convert.h"
 
 namespace quern::cluster::internal {
+
+// Each further forwarder is an Activation in this field of LocateReply.previous. Older versions skip it.
+inline constexpr int kFurtherForwarderField = 100;
+inline constexpr int kFurtherForwardersMax = 4096;  // read from one answer
+
+// Returns the chain of Location::previous as a list.
+inline std::vector<Location> ForwardersOf(const Location& location) {
+  std::vector<Location> hosts;
+  for (const Location* host = location.previous.get(); host != nullptr; host = host->previous.get())
+    hosts.push_back({.peer = host->peer, .epoch = host->epoch, .is_local = host->is_local});
+  return hosts;
+}
+
+inline void SetForwarders(const std::vector<Location>& hosts, Location* location) {
+  location->previous = nullptr;
+  for (Location host : std::views::reverse(hosts)) {
+    host.previous = std::move(location->previous);
+    location->previous = std::make_shared<const Location>(std::move(host));
+  }
+}
 
 // `self` is this process, or empty if no location can be in it.
 inline Location LocationIn(const v1::Activation& activation, const remoting::ProcessId& self) {
@@ -22,9 +48,19 @@ inline Location LocationIn(const v1::Activation& activation, const remoting::Pro
 
 inline Location LocationIn(const v1::LocateReply& reply, const remoting::ProcessId& self) {
   Location location = LocationIn(reply.activation(), self);
-  if (reply.has_previous()) {
-    location.previous = std::make_shared<const Location>(LocationIn(reply.previous(), self));
+  if (!reply.has_previous()) return location;
+  std::vector<Location> hosts = {LocationIn(reply.previous(), self)};
+  const auto& fields = v1::Activation::GetReflection()->GetUnknownFields(reply.previous());
+  for (int i = 0; i < std::min(fields.field_count(), kFurtherForwardersMax); ++i) {
+    const google::protobuf::UnknownField& field = fields.field(i);
+    v1::Activation host;
+    if (field.number() == kFurtherForwarderField &&
+        field.type() == google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED &&
+        host.ParseFromString(field.length_delimited())) {
+      hosts.push_back(LocationIn(host, self));
+    }
   }
+  SetForwarders(hosts, &location);
   return location;
 }
 
@@ -32,6 +68,19 @@ inline void SetLocation(const Location& location, v1::Activation* activation) {
   ToProto(location.epoch, activation->mutable_epoch());
   activation->set_address(location.peer.address);
   activation->set_process_id(ToBytes(location.peer.process_id));
+}
+
+// The first of `hosts` must be the latest, because older versions read no other.
+inline void SetForwarders(const std::vector<Location>& hosts, v1::LocateReply* reply) {
+  if (hosts.empty()) return;
+  SetLocation(hosts.front(), reply->mutable_previous());
+  for (size_t i = 1; i < hosts.size(); ++i) {
+    v1::Activation host;
+    SetLocation(hosts[i], &host);
+    v1::Activation::GetReflection()
+        ->MutableUnknownFields(reply->mutable_previous())
+        ->AddLengthDelimited(kFurtherForwarderField, host.SerializeAsString());
+  }
 }
 
 }  // namespace quern::cluster::internal

@@ -99,6 +99,7 @@ void CallSender::AskThere(OutgoingMessage& out, GrainCallPtr call, const Locatio
   if (CanBeOvertaken(call->message) && std::cmp_less(chain.size(), kCallChainMax)) {
     chain.emplace_back(kAskerContinues);
   }
+  if (call->rank.addressed.IsZero() && call->if_active == nullptr) call->known = location.epoch;
   call->asked = location.epoch;
   call->asked_at = location.peer.process_id;
   call->caller = weak_from_this();

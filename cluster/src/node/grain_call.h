@@ -40,6 +40,8 @@ struct GrainCall {
     return backoff;
   }
 
+  bool IsOwn() const { return !forwarded && !returned; }
+
   Status Lost() const {
     return WithReason(
         absl::AbortedError("call " + id.ToString() + ": it moved " + std::to_string(redirects) +
@@ -52,6 +54,7 @@ struct GrainCall {
   Epoch stale;                     // the epoch of the location that proved wrong
   Epoch asked;                     // the epoch of the location that it was last sent to
   remoting::ProcessId asked_at{};  // the process of that location
+  Epoch known;                     // a location whose earlier forwarders this node has flushed
   Rank rank;
   std::weak_ptr<void> caller;  // for the reply, whose callback has room for one pointer only
   int redirects = 0;

@@ -148,7 +148,7 @@ class GrainCaller::Impl {
     }
     if (can_be_overtaken) shards_.NoteTell(shard, message.sender().grain, id);
     GrainCallPtr call = NewCall(shard, id, std::move(message));
-    call->rank.addressed = ended;
+    call->known = call->rank.addressed = ended;
     call->encoded = out != nullptr;
     if (out != nullptr) out->KeepIn(call->message);
     lines_->Wait(shard, std::move(call), first);

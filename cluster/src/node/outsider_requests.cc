@@ -38,9 +38,7 @@ void LocateForOutsider(const LocateFunction& locate, Clock& clock, const remotin
            v1::Activation* activation = answer.mutable_activation();
            ToProto(id, activation->mutable_grain());
            internal::SetLocation(*location, activation);
-           if (location->previous != nullptr) {
-             internal::SetLocation(*location->previous, answer.mutable_previous());
-           }
+           internal::SetForwarders(internal::ForwardersOf(*location), &answer);
            activation->set_state(v1::ACTIVATION_STATE_ACTIVE);
            reply(Pack(answer));
          });

@@ -35,6 +35,7 @@ void WaitingLine::Add(GrainCallPtr call) {
   if (routes_.empty() && !calls_.empty()) {
     call->rank = std::max(call->rank, {.addressed = calls_.rbegin()->first.addressed});
   }
+  known_ = std::max(known_, call->known);
   Calls& calls = calls_[call->rank];
   calls.push_back(std::move(call));
   ++size_;
@@ -86,9 +87,38 @@ void WaitingLine::AddRoute(const Location& location) {
   if (!location.is_local) routes_.try_emplace(location.epoch, Route{location});
 }
 
+// A forwarder is flushed only once, or the calls to a grain that moves often would never catch up with it.
+void WaitingLine::AddForwarders(const Location& found) {
+  const Epoch known = known_.home_term == found.epoch.home_term ? known_ : Epoch();
+  Epoch lowest = found.epoch;
+  for (const Location* host = found.previous.get(); host != nullptr; host = host->previous.get()) {
+    if (host->is_local || host->epoch < known || flushed_.contains(host->epoch)) continue;
+    const Location route{.peer = host->peer, .epoch = host->epoch};
+    if (routes_.try_emplace(route.epoch, Route{.location = route, .is_named = true}).second)
+      lowest = std::min(lowest, route.epoch);
+  }
+  if (lowest < found.epoch) LowerOwnRanks(lowest);
+}
+
+// The calls of this node's senders may have taken a rank that would let them pass `route`. They now get the one that
+// Add() would give them, unless a flush of their sender has ended behind them.
+void WaitingLine::LowerOwnRanks(const Epoch& route) {
+  const auto is_own = [this](const GrainCallPtr& call) {
+    return call->IsOwn() && !HasEnded(call->message.sender());
+  };
+  const auto would_pass = [&](const auto& ranked) {
+    return ranked.first.addressed >= route && std::ranges::any_of(ranked.second, is_own);
+  };
+  if (std::ranges::none_of(calls_, would_pass)) return;
+  for (GrainCallPtr& call : TakeAll()) {
+    if (is_own(call)) call->rank = {};
+    Add(std::move(call));
+  }
+}
+
 void WaitingLine::SetLocation(Location location) {
-  const std::shared_ptr<const Location> previous = std::exchange(location.previous, nullptr);
-  if (previous != nullptr && previous->epoch > flushed_) AddRoute(*previous);
+  AddForwarders(location);
+  location.previous = nullptr;
   if (reached_.has_value() && reached_->epoch > location.epoch) location = *reached_;
   reached_.reset();
   told_ = routes_.contains(location.epoch);
@@ -114,7 +144,7 @@ void WaitingLine::OnFlushed(const Epoch& route, const Location& reached) {
   const auto found = routes_.find(route);
   if (found == routes_.end() || !found->second.is_flushing) return;
   routes_.erase(found);
-  flushed_ = std::max(flushed_, route);
+  flushed_.insert(route);
   if (!location_.has_value()) {
     if (!reached_.has_value() || reached.epoch > reached_->epoch) reached_ = reached;
   } else if (reached.epoch > location_->epoch) {
@@ -137,6 +167,9 @@ void WaitingLine::RaiseRanks() {
 }
 
 const Location* WaitingLine::OldestRoute() const {
+  for (const auto& [epoch, route] : routes_) {
+    if (!route.is_named) return &route.location;
+  }
   return routes_.empty() ? nullptr : &routes_.begin()->second.location;
 }
 
@@ -158,8 +191,7 @@ bool WaitingLine::IsConfirmedBy(const StatusOr<Location>& found) const {
 }
 
 std::vector<Location> WaitingLine::BeginFlushesBefore(const StatusOr<Location>& found) {
-  const Location* const previous = found.ok() ? found->previous.get() : nullptr;
-  if (previous != nullptr && previous->epoch > flushed_) AddRoute(*previous);
+  if (found.ok()) AddForwarders(*found);
   std::vector<Location> begun;
   for (auto& [epoch, route] : routes_) {
     if (!ShowsEndOf(found, epoch)) break;

@@ -84,7 +84,8 @@ class WaitingLine {
   std::vector<Location> BeginFlushes();
   // `reached` is where the messages of that route have arrived. It replaces an older location().
   void OnFlushed(const Epoch& route, const Location& reached);
-  // Returns the route with the lowest epoch that is not flushed, or null.
+  // Returns the route with the lowest epoch that is not flushed, or null. Routes that this node has used come first,
+  // because the directory names the others again.
   const Location* OldestRoute() const;
 
   // True while the first call is a tell that was accepted, and waits until its grain has room.
@@ -125,8 +126,11 @@ class WaitingLine {
   struct Route {
     Location location;
     bool is_flushing = false;
+    bool is_named = false;  // known only from the directory
   };
 
+  void AddForwarders(const Location& found);
+  void LowerOwnRanks(const Epoch& route);
   void RaiseRanks();
   void NoteFlushed();
   Epoch NewestRoute() const { return routes_.empty() ? Epoch() : routes_.rbegin()->first; }
@@ -137,7 +141,8 @@ class WaitingLine {
   std::optional<Location> location_;
   std::optional<Location> reached_;  // by a flush that ended while there was no location
   std::map<Epoch, Route> routes_;    // that are not flushed
-  Epoch flushed_;                    // the highest epoch of a route that was flushed
+  Epoch known_;                      // the highest GrainCall::known
+  std::set<Epoch> flushed_;
   std::vector<Marker> markers_;
   uint64_t parked_as_ = 0;
   bool told_ = false;

@@ -36,6 +36,7 @@ struct World {
   std::map<std::string, std::string> tapes;  // the digits that each has got
   bool has_store = true;
   bool is_store_busy = false;  // tells wait for that without a limit
+  bool is_slow = false;        // a visit takes two seconds
 };
 
 struct Tape : Grain<TapeApi> {
@@ -51,7 +52,8 @@ struct Tape : Grain<TapeApi> {
     return WithReason(absl::UnavailableError("no store"), Reason::kStorageUnavailable);
   }
   void On(const Digit& digit) { world->tapes[id().key] += std::to_string(digit.value); }
-  void On(const Visit& visit) {
+  void On(const Visit& visit, Context& context) {
+    if (world->is_slow) context.Sleep(2s).IgnoreError();
     if (visit.ends) DeactivateSoon();
   }
 
@@ -98,6 +100,18 @@ class ForwardedTellTest : public ::testing::Test {
     TellAll<TapeApi>(first, Visit{.ends = true});
     TellAll<TapeApi>(second, Visit{});
     TellAll<TapeApi>(first, Visit{});
+  }
+
+  // Ends the pens on node 0, whose flush ends at `host` while that still holds their last digit.
+  void LeaveADigitAt(int host) {
+    TellAll<PenApi>(0, Digit{0});
+    world_.is_slow = true;
+    TellAll<TapeApi>(host, Visit{.ends = true});
+    world_.is_slow = false;
+    world_.has_store = false;
+    TellAll<PenApi>(0, Digit{1});
+    TellAll<PenApi>(0, Visit{.ends = true});
+    cluster_->RunFor(2s);
   }
 
   void ExpectTapes(const ::testing::Matcher<const std::string&>& digits) {
@@ -195,6 +209,27 @@ TEST_F(ForwardedTellTest, TellsThatWaitInTheFormerHolderOfAHomeComeFirst) {
   cluster_->Resume(4);
 
   ExpectTapes("012");
+}
+
+TEST_F(ForwardedTellTest, AGrainThatMovesKeepsItsOrderWhileItsReceiverMovesTwice) {
+  for (const int host : {1, 5}) {
+    host == 1 ? Start(1) : Start(1, {"callers", "hosts"});
+    TellAll<TapeApi>(host, Visit{});
+    cluster_->RunFor(3s);
+    LeaveADigitAt(host);
+    cluster_->Pause(host);
+    world_.has_store = true;
+    TellAll<TapeApi>(host + 1, Visit{});
+    NetworkPort& second = cluster_->system(host + 1).network_port();
+    for (int key = 0; key < kTapes; ++key)
+      second.Deactivate({"tape", std::to_string(key)}, absl::OkStatus());
+    cluster_->RunFor(500ms);
+
+    TellAll<PenApi>(3, Digit{2});
+    cluster_->Resume(host);
+
+    ExpectTapes("012");
+  }
 }
 
 struct TapeActor : Actor<TapeApi> {
