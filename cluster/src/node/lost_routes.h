@@ -3,12 +3,17 @@
 //
 // So the flush waits until each member has closed its connections to that process, which it does when the process
 // has left the view. Each then names the grains whose messages it has lately forwarded itself, and those members are
-// flushed in place of the lost one. The answers serve all routes of the process. Executor only.
+// flushed in place of the lost one. The answers serve all routes of the process.
+//
+// After the move of a home, forwarders may be in its former holder. So its members take part in that roll call, and
+// each node of the new holder calls their roll once before it hands out a location in the new term. Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_LOST_ROUTES_H_
 #define QUERN_CLUSTER_SRC_NODE_LOST_ROUTES_H_
 
+#include <compare>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <map>
@@ -23,6 +28,9 @@
 
 namespace quern::cluster {
 
+// Returns true if the grain's location may need LostRoutes::WithFormerHolders(). Thread-safe.
+bool HasNewHome(const NodeOptions& options, const GrainId& id);
+
 class LostRoutes {
  public:
   using Done = std::function<void(bool is_flushed)>;
@@ -31,6 +39,11 @@ class LostRoutes {
 
   // Implements Locator::FlushLost().
   void Flush(const GrainId& id, const Location& route, Done done);
+
+  // Returns a function that passes a location in this cluster on to `done`, with the forwarders in former holders
+  // of its home. It must be called on the executor.
+  using Located = std::function<void(StatusOr<Location>)>;
+  Located WithFormerHolders(const GrainId& id, Located done);
 
   // Answers a kFlushForType or a kFlushRollCallType.
   void OnRequest(const remoting::UserMessage& wire, remoting::Replier replier);
@@ -50,6 +63,15 @@ class LostRoutes {
     std::string bits;  // empty: none
   };
 
+  // The subject of a roll call.
+  struct Roll {
+    remoting::ProcessId lost{};  // zeros: none, and this cluster is not asked
+    uint64_t term = 0;           // the former holders of its home are asked; 0: none
+
+    bool has_lost() const { return lost != remoting::ProcessId{}; }
+    auto operator<=>(const Roll&) const = default;
+  };
+
   struct RollCall {
     size_t open = 0;  // answers
     bool has_failed = false;
@@ -59,18 +81,22 @@ class LostRoutes {
 
   bool IsClosed(const remoting::ProcessId& process) const;
   void AgeLater();
-  void CallTheRoll(const GrainId& id, const remoting::ProcessId& lost);
-  void OnAnswer(const remoting::ProcessId& lost, const remoting::PeerAddress& member,
-                const remoting::UserReply& reply);
-  void End(const remoting::ProcessId& lost);
-  void FlushForwarders(const GrainId& id, const Location& route, const Done& done);
+  void AfterRollCall(const GrainId& id, const Roll& roll, Done done);
+  void CallTheRoll(const GrainId& id, const Roll& roll);
+  void AskFormerHolder(const GrainId& id, const Roll& roll, const std::string& datacenter);
+  void AskMembers(const GrainId& id, const Roll& roll, const View& view, bool must_answer);
+  void CountAnswer(const Roll& roll);
+  void End(const Roll& roll);
+  void FlushForwarders(const GrainId& id, const Roll& roll, const Epoch& route, const Done& done);
+  Location WithForwarders(const GrainId& id, Location location, uint64_t base_term);
 
   NodeContext& context_;
   GrainCaller& caller_;
   const std::shared_ptr<RouteFlusher> flusher_;
   std::set<remoting::ProcessId> lingering_;
-  std::map<remoting::ProcessId, RollCall> roll_calls_;
-  std::deque<remoting::ProcessId> finished_;  // the oldest first
+  std::map<Roll, RollCall> roll_calls_;
+  std::map<Roll, Time> awaited_until_;  // the members of former holders
+  std::deque<Roll> finished_;           // the oldest first
   Grains recent_;  // forwarded in this period of kTellPatience, or in the one before
   Grains newest_;  // in this one
 };

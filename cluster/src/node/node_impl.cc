@@ -406,8 +406,8 @@ void NodeImpl::Locate(const GrainId& id, const Epoch& stale, Time deadline,
 
 void NodeImpl::LocateInCluster(const GrainId& id, const Epoch& stale, Time deadline,
                                std::function<void(StatusOr<Location>)> done) {
-  if (directory_ != nullptr) return directory_->Locate(id, stale, deadline, std::move(done));
-  done(absl::UnavailableError("locate " + id.ToString() + ": not joined"));
+  if (!directory_) return done(absl::UnavailableError("locate " + id.ToString() + ": not joined"));
+  directory_->Locate(id, stale, deadline, WithFormerHolders(id, std::move(done)));
 }
 
 // The report lets the next activation begin, whose messages must not overtake those of this one.

@@ -71,7 +71,7 @@ class NodeImpl : public Node,
   // Locator; thread-safe
   bool TryActivateHere(const GrainId& id, Time deadline,
                        GrainDirectory::LocateDone&& done) override {
-    return placer_->TryPlace(id, deadline, std::move(done));
+    return !HasNewHome(options_, id) && placer_->TryPlace(id, deadline, std::move(done));
   }
 
   // ---- Everything below: executor only
@@ -96,12 +96,17 @@ class NodeImpl : public Node,
     return directory_ == nullptr ? Epoch() : directory_->HostedEpoch(id);
   }
 
+  GrainDirectory::LocateDone WithFormerHolders(const GrainId& id, GrainDirectory::LocateDone done) {
+    if (receiver_ == nullptr) return done;
+    return receiver_->lost_routes().WithFormerHolders(id, std::move(done));
+  }
+
   // NodeInterior
   void LocateInCluster(const GrainId& id, const Epoch& stale, Time deadline,
                        std::function<void(StatusOr<Location>)> done) override;
   void InspectInCluster(const GrainId& id, Time deadline,
                         std::function<void(StatusOr<Location>)> done) override {
-    router_->InspectInCluster(id, deadline, std::move(done));
+    router_->InspectInCluster(id, deadline, WithFormerHolders(id, std::move(done)));
   }
   Explanation ExplainInCluster(const GrainId& id, const Location* where) override {
     return directory_->Explain(id, where);

@@ -44,8 +44,14 @@ bool NeedsAnotherFlush(const remoting::UserReply& reply) {
          absl::IsDeadlineExceeded(status) || absl::IsCancelled(status);
 }
 
+// The gateway of another datacenter may name this process as a forwarder. Its own line keeps that order.
 void RouteFlusher::FlushGrain(const GrainId& id, const Location& route, GrainCaller::Flushed done,
                               const Location* next) {
+  if (route.peer.process_id == network_.identity().process_id) {
+    return executor_.Post([weak = weak_from_this(), done = std::move(done)] {
+      if (const auto self = weak.lock()) done({});
+    });
+  }
   Flush flush{.ask = {.grain = id, .target_epoch = route.epoch},
               .route = route,
               .next = {},

@@ -85,6 +85,10 @@ class Extension final : public cluster::NodeExtension {
   bool IsSuperseded(uint64_t term) override {
     return !closed_ && homes_ != nullptr && homes_->IsSuperseded(term);
   }
+  FormerHolders FormerHoldersOf(uint64_t term) override {
+    return is_open_ ? locator_->FormerHoldersOf(term) : FormerHolders();
+  }
+  bool HasNewHome() override { return is_open_ && locator_->HasNewHome(); }
   void Inspect(const GrainId& id, Time deadline,
                std::function<void(StatusOr<cluster::Location>)> done) override {
     WhenOpen(done, [=, this] { inspector_->Inspect(id, deadline, done); });
@@ -160,7 +164,7 @@ class Extension final : public cluster::NodeExtension {
   const GlobalPlaneHealth* health_ = nullptr;
   std::vector<std::function<void()>> waiting_;
   bool closed_ = false;
-  std::atomic<bool> is_open_ = false;  // publishes `finder_`
+  std::atomic<bool> is_open_ = false;  // publishes `finder_` and `locator_`
 };
 
 }  // namespace quern::datacenter

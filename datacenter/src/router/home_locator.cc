@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "home/home_table.h"
+#include "quern/cluster/call_limits.h"
 #include "quern/cluster/locate_request.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/schedule_homes.h"
@@ -49,7 +51,9 @@ HomeLocator::HomeLocator(HomeFinder& finder, HomeProtocol& homes, const Registry
   homes.table().Observe([this](const HomeInfo* before, const HomeInfo& now) {
     if (before == nullptr) return;
     Forget(before->holder);
-    if (before->holder != now.holder) OnMoved(now.name);
+    if (before->holder == now.holder) return;
+    NoteMove(*before, now);
+    OnMoved(now.name);
   });
 }
 
@@ -131,6 +135,28 @@ void HomeLocator::AskGateway(const SearchPtr& search, const GrainHome& place) {
         OnLocated(search, location);
       },
       purpose);
+}
+
+// A move is remembered for as long as an owner remembers a forwarder.
+void HomeLocator::NoteMove(const HomeInfo& before, const HomeInfo& now) {
+  const Time time = context_.clock.Now();
+  std::erase_if(moves_, [time](const Move& move) { return move.until <= time; });
+  moves_.push_back({before, now.term, TimeAfter(time, 2 * cluster::kTellPatience)});
+  if (now.holder == context_.datacenter) new_home_until_ = moves_.back().until;
+}
+
+cluster::NodeExtension::FormerHolders HomeLocator::FormerHoldersOf(uint64_t term) const {
+  const auto found = std::ranges::find_if(moves_, [term](const Move& move) {
+    return term == move.from.term || term == move.next_term || term == TermOf(move.from.name, 0);
+  });
+  if (found == moves_.end()) return {};
+  std::set<std::string> holders;
+  for (const Move& move : moves_) {
+    if (move.from.name == found->from.name && context_.clock.Now() < move.until)
+      holders.insert(move.from.holder);
+  }
+  holders.erase(context_.datacenter);
+  return {std::vector<std::string>(holders.begin(), holders.end()), TermOf(found->from.name, 0)};
 }
 
 void HomeLocator::OnMoved(const std::string& home) {

@@ -7,12 +7,14 @@
 #ifndef QUERN_DATACENTER_SRC_ROUTER_HOME_LOCATOR_H_
 #define QUERN_DATACENTER_SRC_ROUTER_HOME_LOCATOR_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "quern/cluster/node_extension.h"
 #include "router/gateway_locator.h"
@@ -36,7 +38,16 @@ class HomeLocator : public cluster::Locator {
   // Forgets the locations in datacenters that cannot be used any more, so that calls fail at once.
   void OnDatacenters();
 
+  // Implement the functions of NodeExtension, with their rules for threads.
+  cluster::NodeExtension::FormerHolders FormerHoldersOf(uint64_t term) const;
+  bool HasNewHome() const { return context_.clock.Now() < new_home_until_.load(); }
+
  private:
+  struct Move {
+    HomeInfo from;
+    uint64_t next_term = 0;
+    Time until;  // it is forgotten then
+  };
   struct Search;
   using SearchPtr = std::shared_ptr<Search>;
 
@@ -51,6 +62,7 @@ class HomeLocator : public cluster::Locator {
   Status CheckServed(const GrainId& id, const HomeInfo& home) const;
   // Starts those searches again that wait for a gateway of the home's former holder.
   void OnMoved(const std::string& home);
+  void NoteMove(const HomeInfo& before, const HomeInfo& now);
   void Forget(const std::string& datacenter);
 
   HomeFinder& finder_;
@@ -63,6 +75,8 @@ class HomeLocator : public cluster::Locator {
   // The searches that wait for a gateway, by home and by the number of the request.
   std::map<std::string, std::map<uint64_t, SearchPtr>> asking_;
   uint64_t last_request_ = 0;
+  std::vector<Move> moves_;
+  std::atomic<Time> new_home_until_{Time::min()};
 };
 
 }  // namespace quern::datacenter

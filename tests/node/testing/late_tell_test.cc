@@ -114,6 +114,17 @@ class ForwardedTellTest : public ::testing::Test {
     cluster_->RunFor(2s);
   }
 
+  // Lets the store return and tells the last digit, while a forwarder is paused.
+  template <typename Api>
+  void TellWhilePaused(int node, int paused) {
+    cluster_->Pause(paused);
+    cluster_->RunFor(500ms);
+    world_.has_store = true;
+    TellAll<Api>(node, Digit{2});
+    cluster_->RunFor(1s);
+    cluster_->Resume(paused);
+  }
+
   void ExpectTapes(const ::testing::Matcher<const std::string&>& digits) {
     cluster_->RunFor(15s);
     EXPECT_EQ(world_.tapes.size(), size_t{kTapes});
@@ -201,12 +212,7 @@ TEST_F(ForwardedTellTest, TellsThatWaitInTheFormerHolderOfAHomeComeFirst) {
   ASSERT_THAT(cluster_->DrainDatacenter("former", "next"), IsOk());
   cluster_->RunFor(8s);
 
-  cluster_->Pause(4);
-  cluster_->RunFor(500ms);
-  world_.has_store = true;
-  TellAll<TapeApi>(0, Digit{2});
-  cluster_->RunFor(1s);
-  cluster_->Resume(4);
+  TellWhilePaused<TapeApi>(0, /*paused=*/4);
 
   ExpectTapes("012");
 }
@@ -230,6 +236,36 @@ TEST_F(ForwardedTellTest, AGrainThatMovesKeepsItsOrderWhileItsReceiverMovesTwice
 
     ExpectTapes("012");
   }
+}
+
+TEST_F(ForwardedTellTest, AGrainThatMovesKeepsItsOrderWhileTheHomeOfItsReceiverMoves) {
+  Start(1, {"callers", "former", "next"});
+  TellAll<TapeApi>(4, Visit{});
+  cluster_->RunFor(3s);
+  LeaveADigitAt(4);
+  ASSERT_THAT(cluster_->DrainDatacenter("former", "next"), IsOk());
+  cluster_->RunFor(8s);
+
+  TellWhilePaused<PenApi>(3, /*paused=*/4);
+
+  ExpectTapes("012");
+}
+
+TEST_F(ForwardedTellTest, TellsThatACrashedNodeHasLeftInTheFormerHolderOfAHomeComeFirst) {
+  Start(1, {"callers", "former", "next"});
+  TellAll<TapeApi>(4, Visit{});
+  cluster_->RunFor(3s);
+  MoveTapes(4, 5);
+  TellAll<TapeApi>(5, Visit{.ends = true});
+  world_.has_store = false;
+  TellAll<TapeApi>(0, Digit{1});
+  ASSERT_THAT(cluster_->DrainDatacenter("former", "next"), IsOk());
+  cluster_->Crash(4);
+  cluster_->RunFor(8s);
+
+  TellWhilePaused<TapeApi>(0, /*paused=*/5);
+
+  ExpectTapes("012");
 }
 
 struct TapeActor : Actor<TapeApi> {

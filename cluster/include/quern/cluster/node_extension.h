@@ -96,6 +96,16 @@ class NodeExtension : public Locator {
   // Returns true if the home of this term is known to have moved on.
   virtual bool IsSuperseded(uint64_t /*term*/) { return false; }
 
+  // Returns the other datacenters that this node has lately seen lose the home of a term.
+  struct FormerHolders {
+    std::vector<std::string> datacenters;
+    uint64_t base_term = 0;  // stands for that home, and is below all its terms
+  };
+  virtual FormerHolders FormerHoldersOf(uint64_t /*term*/) { return {}; }
+
+  // Returns true if a home has lately moved to this datacenter. Any thread.
+  virtual bool HasNewHome() { return false; }
+
   // Act as GrainDirectory::Inspect() and System::Explain() for a grain of any datacenter.
   virtual void Inspect(const GrainId& id, Time deadline,
                        std::function<void(StatusOr<Location>)> done) = 0;
