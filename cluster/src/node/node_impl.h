@@ -89,6 +89,9 @@ class NodeImpl : public Node,
   std::optional<uint32_t> LevelOf(const remoting::ProcessId& process) override {
     return context_.LevelOf(process);
   }
+  bool IsFormerHolderUnreachable(uint64_t term) override {
+    return options_.extension != nullptr && options_.extension->IsFormerHolderUnreachable(term);
+  }
   bool MayFindHostsBelow(uint32_t level) override {
     return options_.extension != nullptr && options_.extension->MayFindHostsBelow(level);
   }

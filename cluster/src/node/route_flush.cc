@@ -84,7 +84,15 @@ void RouteFlusher::Ask(const remoting::PeerAddress& peer, remoting::UserMessage 
                });
 }
 
+// The connection to a datacenter that has lost a home in a partition may stay open for longer than the failover takes.
 void RouteFlusher::Send(const FlushPtr& flush) {
+  const uint64_t term = flush->route.epoch.home_term;
+  if (term != 0 && locator_.IsFormerHolderUnreachable(term)) {
+    return executor_.Post([weak = weak_from_this(), flush] {
+      const remoting::UserReply failure{.status = absl::UnavailableError("unreachable")};
+      if (const auto self = weak.lock()) self->OnFlushReply(flush, failure);
+    });
+  }
   flush->ask.type_name = kFlushType;
   Ask(flush->route.peer, flush->ask, flush, &RouteFlusher::OnFlushReply);
 }

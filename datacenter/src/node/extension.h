@@ -88,6 +88,9 @@ class Extension final : public cluster::NodeExtension {
   FormerHolders FormerHoldersOf(uint64_t term) override {
     return is_open_ ? locator_->FormerHoldersOf(term) : FormerHolders();
   }
+  bool IsFormerHolderUnreachable(uint64_t term) override {
+    return is_open_ && locator_->IsFormerHolderUnreachable(term);
+  }
   bool HasNewHome() override { return is_open_ && locator_->HasNewHome(); }
   void Inspect(const GrainId& id, Time deadline,
                std::function<void(StatusOr<cluster::Location>)> done) override {

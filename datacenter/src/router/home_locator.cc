@@ -159,6 +159,14 @@ cluster::NodeExtension::FormerHolders HomeLocator::FormerHoldersOf(uint64_t term
   return {std::vector<std::string>(holders.begin(), holders.end()), TermOf(found->from.name, 0)};
 }
 
+bool HomeLocator::IsFormerHolderUnreachable(uint64_t term) {
+  const auto move = std::ranges::find(moves_, term, [](const Move& one) { return one.from.term; });
+  return move != moves_.end() &&
+         std::ranges::any_of(registry_.All(), [&](const DatacenterInfo& info) {
+           return info.id == move->from.holder && info.unreachable;
+         });
+}
+
 void HomeLocator::OnMoved(const std::string& home) {
   for (const auto& [request, search] : std::exchange(asking_[home], {})) {
     TryAgain(search, NotOwner("its home has moved"));

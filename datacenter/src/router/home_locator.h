@@ -31,6 +31,7 @@ class HomeLocator : public cluster::Locator {
               cluster::NodeInterior& node);
 
   void Locate(const GrainId& id, const Epoch& stale, Time deadline, Located done) override;
+  bool IsFormerHolderUnreachable(uint64_t term) override;
 
   // Implements NodeExtension::FindTerm(). ABORTED (not_owner) makes the caller's search start again.
   void FindTerm(const GrainId& id, std::function<void(StatusOr<uint64_t>)> done);

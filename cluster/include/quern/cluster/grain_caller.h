@@ -71,6 +71,9 @@ class Locator {
     done(true);
   }
 
+  // Returns true if the home of this term has moved on, and the datacenter that held it is unreachable. Executor only.
+  virtual bool IsFormerHolderUnreachable(uint64_t /*term*/) { return false; }
+
   // Returns true if a host for which LevelOf() has no answer may lack this level. Executor only.
   virtual bool MayFindHostsBelow(uint32_t /*level*/) { return false; }
 
