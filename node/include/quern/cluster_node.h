@@ -307,9 +307,10 @@ struct ClusterNodeOptions {
   std::vector<std::string> region_leaders = {};
 
   // Lets a service keep state and durable queues in memory, where `embedded` has no `data`. Otherwise its saves
-  // fail. A service has Configure(), a file of settings, systemd, or an HTTP port other than 127.0.0.1:0.
+  // fail. A service has Configure(), a file of settings, systemd, an HTTP port other than 127.0.0.1:0, or
+  // a port or control plane beyond loopback.
   bool allow_memory_store = false;
-  // Starts on a PostgreSQL with fsync off, or a nats-server without `sync_interval: always`. Both can lose
+  // Starts on a PostgreSQL with fsync off, a nats-server without `sync_interval: always`, or an old etcd. All can lose
   // acknowledged saves in a power failure.
   bool allow_unsynced_database = false;
   // Accepts one new global control plane, or one recovery of it without some datacenters. The refusal or the log
@@ -328,7 +329,7 @@ struct ClusterNodeOptions {
   // Sets SubscriptionOptions::local for all durable subscriptions of this node.
   bool local_subscriptions = false;
 
-  // Sends the passwords and tokens of NATS, etcd, ws:// and OTLP beyond loopback without TLS. `insecure`
+  // Uses NATS and etcd, and sends the tokens of ws:// and OTLP, beyond loopback without TLS. `insecure`
   // implies it. For PostgreSQL, name an `sslmode` in its URL.
   bool allow_clear_text_credentials = false;
   // Uses a PostgreSQL that has standbys of which none is synchronous, so that a failover can lose

@@ -24,8 +24,9 @@ class Compressor;
 
 struct WireOptions {
   // The algorithm with which this node compresses: "zstd", "brotli", "gzip", "snappy", "none", or the
-  // name of one of `compressors`. "auto" is zstd between datacenters, and none inside one. A peer that
-  // lacks the algorithm gets the first one that both have, or none.
+  // name of one of `compressors`. "auto" is zstd between datacenters without encryption, and otherwise none.
+  // A named algorithm also compresses inside encryption, where the size of a frame can betray a secret.
+  // A peer that lacks the algorithm gets the first one that both have, or none.
   std::string compression = "auto";
   size_t compress_above_bytes = 1024;  // smaller frames are sent as they are
   std::vector<std::shared_ptr<const Compressor>> compressors{};  // besides the built-in ones

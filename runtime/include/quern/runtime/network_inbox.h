@@ -43,6 +43,7 @@ class NetworkInbox {
   virtual ~NetworkInbox() = default;
 
   // Takes `credit` and `on_reply` out of the message unless it fails. A tell is then a dead letter.
+  // The epoch of the sender is checked only when the message is delivered.
   virtual StatusOr<RemoteMessage> Decode(ArrivedMessage& message) = 0;
 
   virtual TellResult DeliverToActor(std::string_view path, RemoteMessage message) = 0;

@@ -28,14 +28,14 @@ struct SpawnOptions {
   // The first start: it is tried this often, each time with a new object, within this time. Then
   // the actor stops and its name is free again, because an actor that never started has nothing to
   // restart. These limits hold whatever the supervisor allows; the log and the waiting callers get
-  // the reason. The timeout also bounds what OnStart asks. 0 or less: the system's values.
+  // the reason. The timeout also bounds what OnStart asks. 0: the system's values.
   // No try begins after the timeout, but other work of a running OnStart is not interrupted.
   int start_tries = 0;
   Duration start_timeout = Duration::zero();
   // Passivation: after this long without a message, or after this many messages, the actor stops as
   // if by Stop(). Not while it is suspended or has paused passivation (Context::PausePassivation).
   // Pipes, open Deferreds and asks under way count as messages until they end. So do ticks: an
-  // actor whose Every() timer ticks more often than this is never idle. Zero or less: never.
+  // actor whose Every() timer ticks more often than this is never idle. Zero: never.
   // Idleness is measured to 100 ms, and is never cut short. Children stop with it, also busy ones.
   Duration passivate_after = Duration::zero();
   uint64_t passivate_after_messages = 0;

@@ -23,8 +23,9 @@
 // Save detects.
 //
 // A Save or Clear that fails ends the activation after the handler, whatever the code, because
-// memory is then ahead of the store. Nothing is retried, no further handler runs in this
-// activation, and the handler's reply becomes the failure:
+// memory is then ahead of the store. Only a save that is known to have changes of earlier handlers is
+// repeated first (docs/use/state-stores.md). No further handler runs in this activation, and the
+// handler's reply becomes the failure:
 //
 //   ABORTED            Another owner has claimed the record (reason stale_epoch).
 //   UNAVAILABLE        Guaranteed not to have been saved (reason storage_unavailable). If the handler

@@ -61,7 +61,7 @@ struct NatsSecurity {
   // The credentials, if the url has none. Either a .creds file, which holds a JWT and its seed, or
   // one line with USER:PASSWORD or a token. Blanks around the line are ignored.
   std::string credentials_file = {};
-  // Sends credentials to a server beyond loopback that has no TLS. Otherwise such a server is refused.
+  // Uses a server beyond loopback that has no TLS. Otherwise such a server is refused.
   bool allow_clear_text = false;
 };
 
