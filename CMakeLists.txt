@@ -1,8 +1,8 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 file(STRINGS runtime/include/quern/version.h version REGEX "define QUERN_VERSION_[A-Z]+ [0-9]+")
 string(REGEX REPLACE "[^0-9;]" "" version "${version}")
 list(JOIN version "." version)
-project(quern VERSION ${version} LANGUAGES CXX DESCRIPTION "Actors and grains in C++20, across nodes and datacenters")
+project(quern VERSION ${version} LANGUAGES CXX DESCRIPTION "Actors and grains in C++23, across nodes and datacenters")
 
 # Built on its own, the project has all its parts. As a part of another project (add_subdirectory, FetchContent) it has only
 # libraries, of which those are built that are linked there; docs/install.md is for its users.

@@ -1,14 +1,14 @@
 # A compiler and the libraries from conda-forge, for distributions that ./dev cannot install packages on. docs/install.md has the
-# commands. No version is pinned, so this is also how Quern is tried with the newest of each. libnats and nats-server come from
-# elsewhere.
+# commands. No version has an upper limit, so this is also how Quern is tried with the newest of each. libnats and nats-server
+# come from elsewhere.
 name: quern
 channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - gxx
+  - gxx >=16
   - sysroot_linux-64 >=2.34  # on ARM: sysroot_linux-aarch64
-  - cmake
+  - cmake >=4.4
   - ninja
   - pkg-config
   - libboost-devel
@@ -34,5 +34,4 @@ dependencies:
   - gmock
   - benchmark
   - etcd
-  - python
-  - pyyaml
+  - python >=3.15

@@ -1,7 +1,7 @@
 # Writes a source file with the files of the dashboard (src/front/dashboard_files.h).
 #
 # Set by CMakeLists.txt: output, own (the files of admin/dashboard, with | between the paths) and chart_library (a path, or empty).
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(rows)
 function(add_row name file)
   set(bytes "")

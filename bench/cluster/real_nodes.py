@@ -2,7 +2,6 @@
 
 import argparse
 import subprocess
-import typing
 from collections.abc import Callable, Sequence
 
 from processes import Failure, Skipped, find_nats_server
@@ -11,10 +10,8 @@ from console import say
 from results import Failed, WrongUsage
 from row import Figure, Row
 
-Setup = typing.TypeVar("Setup")
 
-
-def add_arguments(parser: argparse.ArgumentParser, measurements: Sequence[Callable[[Setup], list[Row]]]) -> None:
+def add_arguments[Setup](parser: argparse.ArgumentParser, measurements: Sequence[Callable[[Setup], list[Row]]]) -> None:
     known = [measure.__name__ for measure in measurements]
     parser.add_argument("names", nargs="*", metavar="MEASUREMENT", help=", ".join(known))
     parser.set_defaults(known=known)
@@ -41,7 +38,7 @@ def describe(server: str) -> str:
     return f"All processes share the cores. The control plane is nats-server {version_of(server)}, which does not sync its writes here."
 
 
-def measure(measurements: Sequence[Callable[[Setup], list[Row]]], names: Sequence[str], setup: Setup) -> list[Row]:
+def measure[Setup](measurements: Sequence[Callable[[Setup], list[Row]]], names: Sequence[str], setup: Setup) -> list[Row]:
     """Runs the named measurements, or all of them."""
     rows = []
     for one in (one for one in measurements if not names or one.__name__ in names):

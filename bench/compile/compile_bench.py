@@ -122,7 +122,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def measure(arguments: argparse.Namespace, results: Results) -> None:
-    command = [os.environ.get("CXX", "c++"), "-std=c++20", "-O2", f"-I{INCLUDE_ROOT}"]
+    command = [os.environ.get("CXX", "c++"), "-std=c++23", "-O2", f"-I{INCLUDE_ROOT}"]
     version = subprocess.run([command[0], "--version"], capture_output=True, text=True, check=True).stdout.splitlines()[0]
     rows = rows_of(compile_all(command, 1 if arguments.quick else max(1, arguments.runs)))
     results.tables = [Table("Cost of compiling", f"Times are the CPU time of {version} at -O2.", rows)]

@@ -233,14 +233,15 @@ def erlang(workshop):
 
 
 def pekko(workshop):
-    java, javac = (tool(name, "a JDK has it") for name in ("java", "javac"))
+    java, javac = (tool(name, "JDK 25 has it") for name in ("java", "javac"))
     maven = tool("mvn", "it brings Pekko's libraries")
     folder = workshop.copy("pekko")
     classes, libraries = folder / "target" / "classes", folder / "target" / "lib"
 
     def build():
+        shutil.rmtree(libraries, ignore_errors=True)  # it may hold other versions
         run_tool([maven, "-q", "-B", "dependency:copy-dependencies", f"-DoutputDirectory={libraries}"], cwd=folder)
-        run_tool([javac, "-d", str(classes), "-cp", f"{libraries}/*", *map(str, sorted(folder.rglob("*.java")))])
+        run_tool([javac, "--release", "25", "-d", str(classes), "-cp", f"{libraries}/*", *map(str, sorted(folder.rglob("*.java")))])
 
     version = run_tool([javac, "-version"]).strip()
     workshop.once("pekko", [*sources_of("pekko"), version], build)

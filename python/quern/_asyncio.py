@@ -1,29 +1,22 @@
 """The client for asyncio."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any, Self, Unpack
 
 import httpx
 
 from ._events import RECONNECT_PAUSE, Event, EventParser, Lost
 from ._service import IDLE_TRANSPORTS_MAX, NETWORK_ERRORS, Call, CallOptions, Service, name_of
 
-if TYPE_CHECKING:
-    from typing_extensions import Self, TypeVar, Unpack
-
-    T = TypeVar("T", default=Any)
-
 
 class AsyncClient(Service):
     """A Client for the tasks of one event loop. The outcome of a cancelled call is unknown."""
 
-    async def ask(
+    async def ask[T = Any](
         self,
         kind: str,
         key: str | int,
@@ -48,10 +41,10 @@ class AsyncClient(Service):
     def grain(self, kind: str, key: str | int) -> AsyncGrain:
         return AsyncGrain(self, kind, key)
 
-    async def events(self, topic: str | Sequence[str], value: type[T] | None = None) -> AsyncGenerator[Event[T] | Lost, None]:
+    async def events[T = Any](self, topic: str | Sequence[str], value: type[T] | None = None) -> AsyncGenerator[Event[T] | Lost]:
         """Subscribes and returns the events; aclose() ends them. They raise quern.Error if no node is reached within the timeout."""
         events = self._events(topic, value)
-        await events.__anext__()
+        await anext(events)
         return events
 
     async def aclose(self) -> None:
@@ -66,7 +59,7 @@ class AsyncClient(Service):
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
 
-    async def _events(self, topic: str | Sequence[str], value: Any) -> AsyncGenerator[Event[Any] | Lost, None]:
+    async def _events(self, topic: str | Sequence[str], value: Any) -> AsyncGenerator[Event[Any] | Lost]:
         while True:
             async with httpx.AsyncHTTPTransport(verify=self._tls) as transport:
                 response = await _send(self._subscription(topic), transport)
@@ -98,7 +91,7 @@ class AsyncGrain:
     kind: str
     key: str | int
 
-    async def ask(self, message: object, *, reply: type[T] | None = None, **options: Unpack[CallOptions]) -> T:
+    async def ask[T = Any](self, message: object, *, reply: type[T] | None = None, **options: Unpack[CallOptions]) -> T:
         return await self.client.ask(self.kind, self.key, name_of(message), message, reply=reply, **options)
 
     async def tell(self, message: object, **options: Unpack[CallOptions]) -> None:

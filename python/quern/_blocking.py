@@ -1,29 +1,22 @@
 """The blocking client."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any, Self, Unpack
 
 import httpx
 
 from ._events import RECONNECT_PAUSE, Event, EventParser, Lost
 from ._service import IDLE_TRANSPORTS_MAX, NETWORK_ERRORS, Call, CallOptions, Service, name_of
 
-if TYPE_CHECKING:
-    from typing_extensions import Self, TypeVar, Unpack
-
-    T = TypeVar("T", default=Any)
-
 
 class Client(Service):
     """A client of the nodes of one service. Thread-safe."""
 
-    def ask(
+    def ask[T = Any](
         self,
         kind: str,
         key: str | int,
@@ -48,7 +41,7 @@ class Client(Service):
     def grain(self, kind: str, key: str | int) -> Grain:
         return Grain(self, kind, key)
 
-    def events(self, topic: str | Sequence[str], value: type[T] | None = None) -> Generator[Event[T] | Lost, None, None]:
+    def events[T = Any](self, topic: str | Sequence[str], value: type[T] | None = None) -> Generator[Event[T] | Lost]:
         """Subscribes and returns the events; close() ends them. They raise quern.Error if no node is reached within the timeout."""
         events = self._events(topic, value)
         next(events)
@@ -67,7 +60,7 @@ class Client(Service):
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _events(self, topic: str | Sequence[str], value: Any) -> Generator[Event[Any] | Lost, None, None]:
+    def _events(self, topic: str | Sequence[str], value: Any) -> Generator[Event[Any] | Lost]:
         while True:
             with httpx.HTTPTransport(verify=self._tls) as transport:
                 response = _send(self._subscription(topic), transport)
@@ -101,7 +94,7 @@ class Grain:
     kind: str
     key: str | int
 
-    def ask(self, message: object, *, reply: type[T] | None = None, **options: Unpack[CallOptions]) -> T:
+    def ask[T = Any](self, message: object, *, reply: type[T] | None = None, **options: Unpack[CallOptions]) -> T:
         return self.client.ask(self.kind, self.key, name_of(message), message, reply=reply, **options)
 
     def tell(self, message: object, **options: Unpack[CallOptions]) -> None:

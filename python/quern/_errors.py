@@ -1,7 +1,5 @@
 """The exceptions of a call. The class says whether the handler has run."""
 
-from __future__ import annotations
-
 
 class Error(Exception):
     """A failed call."""

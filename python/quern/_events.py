@@ -1,22 +1,18 @@
 """Reads server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html). Does no I/O."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from ._errors import BadReply
 from ._json import from_json
-
-T = TypeVar("T")
 
 RECONNECT_PAUSE = (0.05, 0.25)  # seconds; the jitter spreads the clients of a node that has stopped
 
 
 @dataclass(frozen=True)
-class Event(Generic[T]):
+class Event[T]:
     """A message of a topic."""
 
     topic: str

@@ -1,20 +1,16 @@
 """Converts between Python's values and the JSON of the HTTP port, by type annotations."""
 
-from __future__ import annotations
-
 import base64
 import dataclasses
 import enum
 import functools
 import math
 import re
-import types
 from collections import abc
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
-_UNIONS = (Union, getattr(types, "UnionType", Union))
-_TIME = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d+))?(Z|[+-]\d\d:\d\d)")
+_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)")
 _DURATION = re.compile(r"(-?)(\d+)(?:\.(\d+))?s")
 
 
@@ -45,7 +41,7 @@ def _fields(cls: Any) -> list[tuple[dataclasses.Field[Any], Any]]:
 
 def _alternatives(annotation: Any) -> list[Any]:
     """Returns the types of a Union except None, or else the one type."""
-    choices = get_args(annotation) if get_origin(annotation) in _UNIONS else (annotation,)
+    choices = get_args(annotation) if get_origin(annotation) is Union else (annotation,)
     return [getattr(choice, "__supertype__", choice) for choice in choices if choice is not type(None)]
 
 
@@ -112,7 +108,7 @@ def _write_scalar(value: object, choices: list[Any], path: str) -> Any:
     if isinstance(value, datetime):
         if value.utcoffset() is None:
             raise ValueError(_at(path, f"{value} has no time zone: give it one, as datetime.now(timezone.utc) does"))
-        return value.astimezone(timezone.utc).isoformat().replace("+00:00", "Z")
+        return value.astimezone(UTC).isoformat().replace("+00:00", "Z")
     if isinstance(value, timedelta):
         seconds, micros = divmod(abs(value) // timedelta(microseconds=1), 1_000_000)
         return f"{'-' if value < timedelta() else ''}{seconds}.{micros:06}".rstrip("0").rstrip(".") + "s"
@@ -189,9 +185,9 @@ def _read_scalar(value: Any, cls: Any, path: str) -> Any:
     if cls is date:
         return (date.min if value == "0000-00-00" else date.fromisoformat(value[:10])) if is_text else None
     if cls is datetime:
-        if is_text and (time := _TIME.fullmatch(value)):
-            return datetime.fromisoformat(time[1] + time[3].replace("Z", "+00:00")).replace(microsecond=_micros(time[2]))
-        return datetime.fromtimestamp(value, timezone.utc) if is_number else None
+        if is_text and _TIME.fullmatch(value):
+            return datetime.fromisoformat(value)
+        return datetime.fromtimestamp(value, UTC) if is_number else None
     if cls is timedelta:
         if is_text and (span := _DURATION.fullmatch(value)):
             return timedelta(seconds=int(span[2]), microseconds=_micros(span[3])) * (-1 if span[1] else 1)
@@ -202,6 +198,4 @@ def _read_scalar(value: Any, cls: Any, path: str) -> Any:
         if named:
             return members.get(value, named[0])
         return cls(int(value) if is_text and value.lstrip("-").isdigit() else value)
-    if isinstance(cls, str):
-        raise TypeError(_at(path, f'before Python 3.11, quote a whole annotation: "list[{cls}]" instead of list["{cls}"]'))
     raise TypeError(_at(path, f"JSON cannot be converted to {cls!r}"))

@@ -1,7 +1,5 @@
 """Decides what a failure means, and whether, when and where a call is repeated. Does no I/O and reads no clock."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import math

@@ -1,7 +1,5 @@
 """The part that both clients share: it makes requests and reads responses, but does no I/O."""
 
-from __future__ import annotations
-
 import dataclasses
 import ipaddress
 import json

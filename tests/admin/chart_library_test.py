@@ -8,7 +8,7 @@ import unittest
 
 ADMIN = pathlib.Path(__file__).resolve().parents[2] / "admin"
 PROJECT = f"""
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(charts NONE)
 include("{ADMIN}/chart_library.cmake")
 quern_find_chart_library(library "${{PROJECT_SOURCE_DIR}}/package/chart.min.js")

@@ -1,12 +1,11 @@
 """Common parts of the tests of the benchmark driver."""
 
-import os
 import pathlib
-import select
 import stat
 import sys
 import tempfile
 import textwrap
+import time
 import unittest
 
 SUITE = pathlib.Path(__file__).resolve().parents[2] / "bench" / "suite"
@@ -46,11 +45,12 @@ class Folder(unittest.TestCase):
 
 def ended(pid):
     """Waits up to 10 s for the process to end. Returns whether it has ended."""
-    try:
-        process = os.pidfd_open(pid)
-    except ProcessLookupError:
-        return True
-    try:
-        return bool(select.select([process], [], [], 10)[0])
-    finally:
-        os.close(process)
+    deadline = time.monotonic() + 10
+    while time.monotonic() < deadline:  # a Python that was built against old kernel headers has no os.pidfd_open()
+        try:
+            if "State:\tZ" in pathlib.Path(f"/proc/{pid}/status").read_text():
+                return True
+        except FileNotFoundError, ProcessLookupError:
+            return True
+        time.sleep(0.01)
+    return False

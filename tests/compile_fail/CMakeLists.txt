@@ -66,7 +66,7 @@ foreach(program ${programs})
     NAME compile_fail.${program}
     COMMAND
       ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/compile_fail.py --lines-max ${lines}
-      ${CMAKE_CURRENT_SOURCE_DIR}/${program}.cc -- ${CMAKE_CXX_COMPILER} -std=c++20
+      ${CMAKE_CURRENT_SOURCE_DIR}/${program}.cc -- ${CMAKE_CXX_COMPILER} -std=c++23
       $<TARGET_PROPERTY:quern_options,INTERFACE_COMPILE_OPTIONS> "-I$<JOIN:${includes},;-I>"
     COMMAND_EXPAND_LISTS)
   set_tests_properties(compile_fail.${program} PROPERTIES LABELS unit TIMEOUT 300)

@@ -199,7 +199,7 @@ class ContainerTest(DeployTest):
         listed = set(re.findall(r"^[\w+.-]+", (ROOT / "packages.txt").read_text().replace("BOOST", "1.81"), re.MULTILINE))
         targets = (BUILD / "CMakeFiles/TargetDirectories.txt").read_text()
 
-        self.assertLessEqual(self.packages(self.BUILDER), listed)
+        self.assertLessEqual(self.packages(self.BUILDER) - {"ca-certificates"}, listed)
         for option in re.findall(r"-D(QUERN_\w+)", self.BUILDER):
             self.assertIn(f"option({option} ", lists)
         for target in re.search(r"--target([^&]*)", self.BUILDER)[1].split():

@@ -22,7 +22,7 @@ def peak_mib(node):
 class LimitsTest(NodeTest):
     def hold(self, node, key):
         """Starts a call that stays in flight."""
-        self.assertEqual(node.call(f"probe/{key}/Hold", Prefer="respond-async")[0], 202)
+        self.assertEqual(node.call(f"load/{key}/Block", Prefer="respond-async")[0], 202)
 
     def test_a_large_body_gets_413_with_a_length_or_in_chunks(self):
         node = self.start(http_body_bytes_max="64KiB").serving()

@@ -93,8 +93,10 @@ class Stream:
         return Event(fields.get("event", ""), self._id, json.loads(fields["data"]))
 
     def await_id(self, wanted):
-        while self._id != wanted:
+        """Returns the id of the event with that number."""
+        while self._id.partition(".")[0] != wanted or "." not in self._id:
             self._block()
+        return self._id
 
     def has_data(self):
         return bool(select.select([self._socket], [], [], 0)[0])

@@ -12,13 +12,14 @@ from nodes import NodeTest
 
 
 def schemathesis():
-    """Installs it once per build folder."""
+    """Installs it once per build folder and release of Python."""
     folder = pathlib.Path(os.environ["SCHEMATHESIS_VENV"])
     wanted, installed = pathlib.Path(__file__).with_name("requirements.txt"), folder / "requirements.txt"
-    if not installed.exists() or installed.read_text() != wanted.read_text():
-        subprocess.run([sys.executable, "-m", "venv", folder], check=True)
+    stamp = f"# {sys.version}\n{wanted.read_text()}"
+    if not installed.exists() or installed.read_text() != stamp:
+        subprocess.run([sys.executable, "-m", "venv", "--clear", folder], check=True)
         subprocess.run([folder / "bin/pip", "install", "--quiet", "--disable-pip-version-check", "-r", wanted], check=True)
-        installed.write_text(wanted.read_text())
+        installed.write_text(stamp)
     return folder / "bin/schemathesis"
 
 

@@ -26,7 +26,7 @@ OFFLINE = "-DQUERN_BOOST_DOWNLOAD=OFF"
 
 STACK_PROBES = "-fstack-clash-protection"
 # The other flags that a user's compile command may contain: include folders, the language, and flags that CMake adds.
-OWN_FLAGS = r"-isystem|-I.*|-std=(c|gnu)\+\+20|-o|-c|-O\d|-g|-DNDEBUG|-fPI[CE]|-D\w+_EXPORTS|[^-].*"
+OWN_FLAGS = r"-isystem|-I.*|-std=(c|gnu)\+\+23|-o|-c|-O\d|-g|-DNDEBUG|-fPI[CE]|-D\w+_EXPORTS|[^-].*"
 
 
 class Failed(Exception):

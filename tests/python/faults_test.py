@@ -157,7 +157,7 @@ class Faults:
             handler.connection.settimeout(1)
             try:
                 handler.connection.recv(1)  # returns if the client gives up
-            except socket.timeout:
+            except TimeoutError:
                 handler.wfile.write(b'data: {"topic":"t","value":1}\n\n')
 
         events = self.client(self.serve(quiet, stream(2)), attempt_timeout=0.5).events("t")

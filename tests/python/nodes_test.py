@@ -10,7 +10,6 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
-from typing import Optional, Union
 
 import quern
 from clients import Asyncio, Blocking
@@ -61,13 +60,13 @@ class Echo:
     at: datetime
     span: timedelta
     bytes: bytes
-    maybe: Optional[int]
+    maybe: int | None
     lines: list[Line]
     two: tuple[int, int]
     tags: set[str]
     by_color: dict[Color, bool]
     by_number: dict[int, str]
-    payment: Union[Cash, Card]
+    payment: Cash | Card
 
 
 class Load:

@@ -6,9 +6,9 @@ import pathlib
 import sys
 import unittest
 from dataclasses import dataclass, field
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
-from typing import NewType, Optional, Union
+from typing import NewType
 
 import quern
 from quern import from_json, to_json
@@ -21,7 +21,7 @@ class Color(enum.Enum):
     DARK_GREEN = 1
 
 
-class Language(str, enum.Enum):
+class Language(str, enum.Enum):  # noqa: UP042 - unlike that of a StrEnum, its str() is the name
     GERMAN = "de"
 
 
@@ -42,9 +42,9 @@ class Card:
 @dataclass
 class Order:
     request_id: int = 0
-    at: Optional[datetime] = None
-    payments: list[Union[Cash, Card]] = field(default_factory=list)
-    parts: "list[Order]" = field(default_factory=list)
+    at: datetime | None = None
+    payments: list[Cash | Card] = field(default_factory=list)
+    parts: list[Order] = field(default_factory=list)
 
 
 class ValuesTest(unittest.TestCase):
@@ -57,11 +57,11 @@ class ValuesTest(unittest.TestCase):
             (timedelta, timedelta(seconds=100), "100s"),
             (timedelta, timedelta(seconds=-0.5), "-0.5s"),
             (timedelta, timedelta(days=1_000_000, microseconds=1), "86400000000.000001s"),
-            (datetime, datetime(1, 1, 1, tzinfo=timezone.utc), "0001-01-01T00:00:00Z"),
+            (datetime, datetime(1, 1, 1, tzinfo=UTC), "0001-01-01T00:00:00Z"),
             (datetime, datetime(2026, 3, 4, 9, 30, 0, 5, timezone(timedelta(hours=1))), "2026-03-04T08:30:00.000005Z"),
-            (dict[int, Optional[bool]], {-1: False, 2: None}, {"-1": False, "2": None}),
-            (dict[str, Union[Cash, Card]], {"a": Cash()}, {"a": {"Cash": {}}}),
-            (Optional[Union[Cash, Card]], Card("7"), {"Card": {"number": "7"}}),
+            (dict[int, bool | None], {-1: False, 2: None}, {"-1": False, "2": None}),
+            (dict[str, Cash | Card], {"a": Cash()}, {"a": {"Cash": {}}}),
+            (Cash | Card | None, Card("7"), {"Card": {"number": "7"}}),
             (tuple[int, ...], (1, 2), [1, 2]),
             (set[NewType("Id", int)], {1}, [1]),
         ):
@@ -72,7 +72,7 @@ class ValuesTest(unittest.TestCase):
     def test_replies_are_read_as_a_node_writes_them(self):
         self.assertEqual(from_json("18446744073709551615", int), 2**64 - 1)
         self.assertEqual(from_json(["DarkGreen", 1], list[Color]), [Color.DARK_GREEN] * 2)
-        self.assertEqual(from_json("9999-12-31T23:59:59.999999999Z", datetime), datetime.max.replace(tzinfo=timezone.utc))
+        self.assertEqual(from_json("9999-12-31T23:59:59.999999999Z", datetime), datetime.max.replace(tzinfo=UTC))
         self.assertEqual(from_json(["1.500s", 1.5], list[timedelta]), [timedelta(seconds=1.5)] * 2)
         self.assertTrue(math.isnan(from_json("NaN", float)))
         self.assertEqual(from_json({"requestId": "7", "newer": 1, "parts": [{}]}, Order), Order(7, parts=[Order()]))
@@ -80,9 +80,9 @@ class ValuesTest(unittest.TestCase):
     def test_a_member_that_is_a_string_or_a_number_is_sent_as_that_unless_its_enum_is_the_annotation(self):
         for annotation, value, text in (
             (str, Language.GERMAN, "de"),
-            (Optional[int], Priority.HIGH, 7),
+            (int | None, Priority.HIGH, 7),
             (dict, {Language.GERMAN: [Priority.HIGH], Priority.HIGH: Color.RED}, {"de": [7], "7": "RED"}),
-            (Optional[Language], Language.GERMAN, "GERMAN"),
+            (Language | None, Language.GERMAN, "GERMAN"),
             (dict[Priority, list[Language]], {Priority.HIGH: [Language.GERMAN]}, {"HIGH": ["GERMAN"]}),
         ):
             with self.subTest(annotation):

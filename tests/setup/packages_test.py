@@ -134,9 +134,9 @@ class InstallPackagesTest(Machine):
 
 class DevTest(Machine):
     def test_each_command_adds_only_what_it_needs(self) -> None:
-        watched = {"g++", "nats-server", "libcli11-dev", "python3", "libgtest-dev", "etcd-server", "fish", "chromium"}
+        watched = {"ninja-build", "nats-server", "libcli11-dev", "python3", "libgtest-dev", "etcd-server", "fish", "chromium"}
         expected: set[str] = set()
-        for command, added in (("build hello", "g++"), ("demo", "nats-server libcli11-dev"), ("build cluster_hello", ""),
+        for command, added in (("build hello", "ninja-build"), ("demo", "nats-server libcli11-dev"), ("build cluster_hello", ""),
                                ("build quern hello", ""), ("build", "python3 libgtest-dev"), ("test", "etcd-server fish")):
             expected.update(added.split())
 

@@ -30,7 +30,7 @@ class NewTest(CommandTest):
             self.assertTrue((folder / "quern/share" / installed).is_file(), installed)
 
         *steps, program = (line.strip() for line in self.shell(f"quern/bin/quern new 'my projects/{name}'", folder).splitlines()[1:])
-        self.assertIn("100% tests passed, 0 tests failed out of 1", self.shell("\n".join(steps), folder))
+        self.assertIn("100% tests passed out of 1", self.shell("\n".join(steps), folder))
 
         project = folder / "my projects" / name
         with subprocess.Popen([project / program], cwd=project, env=ENVIRONMENT | {"QUERN_ADMIN_WRITABLE": "yes"}, stdout=subprocess.PIPE,
@@ -49,7 +49,7 @@ class NewTest(CommandTest):
         subprocess.run(["cmake", "--install", BUILD, "--prefix", folder / "quern"], capture_output=True, check=True)
 
         *steps, program = (line.strip() for line in self.shell(f"quern/bin/quern new --service 'my projects/{name}'", folder).splitlines()[1:])
-        self.assertIn("100% tests passed, 0 tests failed out of 1", self.shell("\n".join(steps), folder))
+        self.assertIn("100% tests passed out of 1", self.shell("\n".join(steps), folder))
 
         project = folder / "my projects" / name
         with subprocess.Popen([project / program], cwd=project, env=ENVIRONMENT | {"QUERN_HTTP_LISTEN": "127.0.0.1:0"},

@@ -26,7 +26,7 @@ class Declaration:
     after_gap: bool = False  # it begins a paragraph of the header
     kind: str = ""  # of a scope: namespace, class, struct or enum
     scope_name: str = ""
-    members: list["Declaration"] = field(default_factory=list)
+    members: list[Declaration] = field(default_factory=list)
 
     @property
     def flat(self) -> str:

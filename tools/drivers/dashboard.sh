@@ -4,7 +4,7 @@
 install_node_tools() {
   local -r here=build/dashboard wanted=tests/dashboard/package-lock.json
   command -v node >/dev/null && command -v npm >/dev/null ||
-    fail "find node and npm" "the browser test needs Node 18 or newer" "apt-get install nodejs npm"
+    fail "find node and npm" "the browser test needs Node.js 26" "install it, then the same command again"
   if cmp -s "$wanted" "$here/installed.json"; then return 0; fi
   [[ $install == yes ]] || fail "find the tools" "what $wanted names is not in $here" "the same command without --no-install"
   mkdir -p "$here"

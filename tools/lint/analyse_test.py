@@ -7,7 +7,7 @@ import unittest
 
 import analyse
 
-COMMAND = ("/usr/bin/c++ -DKIT=1 -I/a -isystem /b -O2 -Wall -std=c++20 -include /pch.hxx -o x.o -c {path}")
+COMMAND = ("/usr/bin/c++ -DKIT=1 -I/a -isystem /b -O2 -Wall -std=c++23 -include /pch.hxx -o x.o -c {path}")
 
 
 def source(path: str, text: str = "", command: str = COMMAND) -> analyse.Source:
@@ -17,7 +17,7 @@ def source(path: str, text: str = "", command: str = COMMAND) -> analyse.Source:
 class UnitsTest(unittest.TestCase):
     def test_a_command_is_taken_apart(self):
         read = source("a.cc")
-        self.assertEqual(read.alike, ("-DKIT=1", "-std=c++20"))
+        self.assertEqual(read.alike, ("-DKIT=1", "-std=c++23"))
         self.assertEqual(read.folders, ("-I/a", "-isystem", "/b"))
         self.assertEqual(read.header, "/pch.hxx")
 

@@ -1,7 +1,7 @@
 # Writes a source file with the files of the shop sample (project_files.h).
 #
 # Set by CMakeLists.txt: output, and files with | between the paths.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 string(REPLACE "|" ";" files "${files}")
 foreach(file ${files})
   cmake_path(GET file FILENAME name)

@@ -9,8 +9,9 @@
 namespace quern::tools {
 namespace {
 
-constexpr char kCMakeLists[] = R"file(cmake_minimum_required(VERSION 3.25)
+constexpr char kCMakeLists[] = R"file(cmake_minimum_required(VERSION 4.4)
 project(@NAME@ CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # saves time as long as the project has no modules
 
 find_package(quern @VERSION@ REQUIRED)
 

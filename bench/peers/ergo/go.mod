@@ -1,6 +1,6 @@
 module quern/bench/ergo
 
-go 1.21
+go 1.27
 
 // The version of the peer is not pinned: the driver takes this program ready-made (bench/README.md).
 require quern/bench/harness v0.0.0

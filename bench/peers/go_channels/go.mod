@@ -1,3 +1,3 @@
 module quern.bench/go_channels
 
-go 1.22
+go 1.27

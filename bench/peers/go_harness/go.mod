@@ -1,3 +1,3 @@
 module quern/bench/harness
 
-go 1.21
+go 1.27

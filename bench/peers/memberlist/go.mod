@@ -1,5 +1,5 @@
 module quern/bench/memberlist
 
-go 1.25.0
+go 1.27
 
 require github.com/hashicorp/memberlist v0.7.0

@@ -1,6 +1,6 @@
 module quern/bench/proto-actor
 
-go 1.21
+go 1.27
 
 require (
 	github.com/asynkron/protoactor-go v0.0.0-20240822202345-3c0e61ca19c9

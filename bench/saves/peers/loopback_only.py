@@ -3,15 +3,12 @@
 Restate's server asks GitHub for its latest release at each start, even with its telemetry off, and has no setting against that.
 """
 
-import ctypes
 import fcntl
 import os
 import socket
 import struct
 from pathlib import Path
 
-CLONE_NEWUSER = 0x10000000
-CLONE_NEWNET = 0x40000000
 SIOCSIFFLAGS = 0x8914
 IFF_UP = 1
 
@@ -34,9 +31,8 @@ def leave_network() -> bool:
 
 def enter_namespace() -> None:
     user, group = os.geteuid(), os.getegid()
-    # Python 3.11 lacks os.unshare(). Users other than root need a user namespace, in which they keep their ids.
-    if ctypes.CDLL(None).unshare(CLONE_NEWNET if user == 0 else CLONE_NEWNET | CLONE_NEWUSER) != 0:
-        raise OSError("cannot create a network namespace")
+    # Users other than root need a user namespace, in which they keep their ids.
+    os.unshare(os.CLONE_NEWNET if user == 0 else os.CLONE_NEWNET | os.CLONE_NEWUSER)
     if user != 0:
         for name, text in (("setgroups", "deny"), ("uid_map", f"{user} {user} 1"), ("gid_map", f"{group} {group} 1")):
             Path("/proc/self", name).write_text(text)

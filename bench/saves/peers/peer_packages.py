@@ -16,8 +16,8 @@ def copy_sources(name: str) -> Path:
 
 def install_from_npm(name: str) -> Path:
     """Returns the folder with our sources of a peer and its node_modules."""
-    tool("node", "Debian's nodejs has it")
-    npm = tool("npm", "Debian's npm has it")
+    tool("node", "Node.js 26 has it")
+    npm = tool("npm", "Node.js 26 has it")
     folder = copy_sources(name)
     # No install script runs. That of @scarf/scarf, on which Restate's server depends, would report the installation.
     command = [npm, "ci", "--ignore-scripts", "--include=optional", "--no-audit", "--no-fund", "--no-update-notifier"]
@@ -40,15 +40,15 @@ def npm_program(folder: Path, pattern: str) -> Path:
 
 def install_from_maven(name: str) -> Path:
     """Returns the folder with our compiled classes in classes/ and the libraries in lib/."""
-    javac = tool("javac", "Debian's default-jdk-headless has it")
-    maven = tool("mvn", "Debian's maven has it")
+    javac = tool("javac", "JDK 25 has it")
+    maven = tool("mvn", "Maven 3.10 has it")
     folder = copy_sources(name)
     sources = sorted((SOURCES / name).glob("*.java"))
 
     def build() -> None:
         shutil.rmtree(folder / "lib", ignore_errors=True)  # it may hold other versions
         run_tool([maven, "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=lib"], folder)
-        run_tool([javac, "-d", "classes", "-cp", "lib/*", *map(str, sources)], folder)
+        run_tool([javac, "--release", "25", "-d", "classes", "-cp", "lib/*", *map(str, sources)], folder)
 
     WORKSHOP.once(name, [folder / "pom.xml", *sources, run_tool([javac, "-version"])], build)
     return folder

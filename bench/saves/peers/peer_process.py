@@ -43,7 +43,7 @@ class PeerProcess:
                 env={**bare_environment(), **(environment or {})}, user=user, group=user, extra_groups=None if user is None else [],
                 stdin=subprocess.PIPE if piped else subprocess.DEVNULL, stdout=subprocess.PIPE if piped else output, stderr=output)
 
-    def __enter__(self) -> "PeerProcess":
+    def __enter__(self) -> PeerProcess:
         return self
 
     def __exit__(self, *_: object) -> None:

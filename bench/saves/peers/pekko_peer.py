@@ -52,7 +52,7 @@ class Pekko:
     def __init__(self, style: str) -> None:
         """`style` is "state" for a DurableStateBehavior, or "events" for an EventSourcedBehavior."""
         self._style = style
-        self._java = tool("java", "Debian's default-jdk-headless has it")
+        self._java = tool("java", "JDK 25 has it")
         self._postgres = find_programs()
         self._installed = install_from_maven("pekko")
         pekko, plugin = (self._library(name).stem.split("-")[-1] for name in ("typed", "jdbc"))

@@ -1,6 +1,6 @@
 # The project of the guide's first chapter. It is no part of Quern's build: first_project.sh builds it as a user does.
 # begin: project
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(shop CXX)
 
 find_package(quern 0.1 REQUIRED)

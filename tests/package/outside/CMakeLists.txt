@@ -1,6 +1,7 @@
 # A separate project that uses Quern. tests/package/main.py builds it in each of the ways that docs/install.md names.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(outside LANGUAGES CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 include(CTest)
 
 set(QUERN_FROM package CACHE STRING "package (an installed Quern), folder (QUERN_SOURCE) or git (QUERN_SOURCE is a URL)")

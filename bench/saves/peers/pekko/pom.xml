@@ -3,6 +3,9 @@
   <groupId>quern.bench</groupId>
   <artifactId>pekko_saves</artifactId>
   <version>0</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencyManagement>
     <dependencies>
       <dependency>
@@ -32,7 +35,7 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>

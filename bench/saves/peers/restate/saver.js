@@ -5,13 +5,6 @@ import * as restate from "@restatedev/restate-sdk";
 
 const kSavedBytes = 500;
 
-// The SDK calls this function of Node.js 22, and Debian has older versions.
-Promise.withResolvers ??= () => {
-  const resolvers = {};
-  resolvers.promise = new Promise((resolve, reject) => Object.assign(resolvers, { resolve, reject }));
-  return resolvers;
-};
-
 const saver = restate.object({
   name: "saver",
   handlers: {
