@@ -36,6 +36,7 @@ quern_cc_library(
     src/control_plane/grain_state_record.cc
     src/control_plane/keys.cc
     src/control_plane/record_classes.cc
+    src/control_plane/roll_call.cc
     src/control_plane/scoped_control_plane.cc
     src/control_plane/state_eraser.cc
     src/control_plane/joint_save.cc
@@ -66,6 +67,7 @@ set(protocol_hdrs
     include/quern/cluster/view.h)
 set(protocol_srcs
     src/directory/directory_core.cc
+    src/directory/forwarders.cc
     src/directory/grain_directory.cc
     src/directory/directory_client.cc
     src/directory/activation_host.cc
@@ -140,8 +142,10 @@ quern_cc_library(
     include/quern/cluster/internal/departure.h
     include/quern/cluster/internal/fitness.h
     include/quern/cluster/internal/fitness_report.h
+    include/quern/cluster/internal/exit_proof.h
     include/quern/cluster/internal/running_members.h
     include/quern/cluster/internal/load_meter.h
+    include/quern/cluster/internal/locations_max.h
     include/quern/cluster/internal/store_guards.h
     include/quern/cluster/internal/store_loss_texts.h
     include/quern/cluster/locate_request.h
@@ -195,18 +199,22 @@ quern_cc_library(
     src/node/datacenter_lookup.cc
     src/node/departure.cc
     src/node/exit_lock.cc
+    src/node/exit_proof.cc
     src/node/fitness_monitor.cc
     src/node/foreign_peers.cc
     src/node/graceful_leave.cc
     src/node/grain_caller.cc
     src/node/inbound_messages.cc
+    src/node/kept_replies.cc
     src/node/locate_request.cc
     src/node/member_list.cc
     src/node/name_check.cc
     src/node/network_host.cc
     src/node/outgoing_message.cc
     src/node/outsider_requests.cc
+    src/node/home_fence.cc
     src/node/lost_routes.cc
+    src/node/relayed_asks.cc
     src/node/route_flush.cc
     src/node/waiting_line.cc
     src/node/node.cc
@@ -215,6 +223,7 @@ quern_cc_library(
     src/node/node_router.cc
     src/node/option_text.cc
     src/node/line_driver.cc
+    src/node/outside_hosts.cc
     src/node/parked_lines.cc
     src/node/placement_steps.cc
     src/node/process_identity.cc
@@ -232,6 +241,7 @@ quern_cc_library(
     src/node/upgrade_step.cc
     src/node/self_description.cc
     src/relocation/catalog_restorer.cc
+    src/relocation/eager_heir.cc
     src/relocation/eager_list.cc
     src/relocation/eager_lists.cc
     src/relocation/eager_restorer.cc

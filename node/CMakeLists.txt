@@ -96,6 +96,10 @@ quern_cc_library(
     src/process/exit_deadline.cc
     src/process/start_signals.cc
     src/process/systemd_notifier.cc
+    src/quarantine/crash_ledger.cc
+    src/quarantine/crash_recorder.cc
+    src/quarantine/crash_store.cc
+    src/quarantine/node_quarantine.cc
     src/release/checked_store.cc
     src/release/first_layouts.cc
     src/release/queue_check.cc
@@ -130,6 +134,7 @@ quern_cc_library(
 target_include_directories(quern_node PRIVATE ${PROJECT_SOURCE_DIR}/datacenter/src)
 quern_unit(quern_node homes src/homes)
 quern_unit(quern_node options src/options)
+quern_unit(quern_node quarantine src/quarantine)
 quern_unit(quern_node state_store src/state_store)
 
 add_subdirectory(testing)

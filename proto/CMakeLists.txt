@@ -1,6 +1,7 @@
 quern_proto_library(NAME wire_proto SRCS quern/wire/v1/stream.proto quern/wire/v1/wire.proto)
 quern_proto_library(NAME cluster_proto SRCS quern/cluster/v1/ask_batch.proto quern/cluster/v1/cluster.proto
-                    quern/cluster/v1/datacenter_lookup.proto quern/cluster/v1/fitness.proto quern/cluster/v1/name.proto DEPS quern::wire_proto)
+                    quern/cluster/v1/datacenter_lookup.proto quern/cluster/v1/fitness.proto quern/cluster/v1/name.proto
+                    quern/cluster/v1/roll.proto DEPS quern::wire_proto)
 quern_proto_library(NAME lock_proto COLD SRCS quern/cluster/v1/lock.proto)
 quern_proto_library(NAME datacenter_proto COLD SRCS quern/datacenter/v1/datacenter.proto quern/datacenter/v1/home.proto
                     quern/datacenter/v1/erase.proto

@@ -34,6 +34,7 @@ quern_cc_library(
     include/quern/remoting/compressor.h
     include/quern/remoting/internal/bearer_tokens.h
     include/quern/remoting/internal/end_requests.h
+    include/quern/remoting/internal/lane_losses.h
     include/quern/remoting/internal/link.h
     include/quern/remoting/internal/openssl_failure.h
     include/quern/remoting/internal/trial_handshake.h

@@ -44,7 +44,10 @@ quern_cc_library(
     include/quern/runtime/internal/json_writer.h
     include/quern/runtime/internal/layout.h
     include/quern/runtime/internal/log_health.h
+    include/quern/runtime/internal/memory_pressure.h
     include/quern/runtime/internal/message_type.h
+    include/quern/runtime/internal/process_memory.h
+    include/quern/runtime/internal/shrinking.h
     include/quern/runtime/internal/runtime_waits.h
     include/quern/runtime/internal/home_gate.h
     include/quern/runtime/internal/schedule_homes.h
@@ -57,9 +60,12 @@ quern_cc_library(
     include/quern/runtime/internal/schema_of.h
     include/quern/runtime/internal/enum_names.h
     include/quern/runtime/internal/delivery_fence.h
+    include/quern/runtime/internal/held_lock.h
     include/quern/runtime/internal/sender_epochs.h
+    include/quern/runtime/internal/sign.h
     include/quern/runtime/internal/span_attributes.h
     include/quern/runtime/internal/start_thread.h
+    include/quern/runtime/internal/starvation.h
     include/quern/runtime/internal/stop_signals.h
     include/quern/runtime/internal/interrupted_tell.h
     include/quern/runtime/internal/unfinished_work.h
@@ -67,6 +73,7 @@ quern_cc_library(
     include/quern/runtime/internal/topic_bridge.h
     include/quern/runtime/internal/wake_batch.h
     include/quern/runtime/internal/wire_name.h
+    include/quern/runtime/internal/work_round.h
     include/quern/runtime/internal/worker_io.h
     include/quern/runtime/log_levels.h
     include/quern/runtime/logger.h
@@ -109,6 +116,7 @@ quern_cc_library(
     src/codec/message_type.cc
     src/codec/own_layout.cc
     src/codec/schema_names.cc
+    src/codec/sign.cc
     src/codec/translation.cc
     src/codec/unknown_fields.cc
     src/codec/value_digest.cc
@@ -183,6 +191,7 @@ quern_cc_library(
     include/quern/runtime/internal/await_call.h
     include/quern/runtime/internal/block_class.h
     include/quern/runtime/internal/encoded_target.h
+    include/quern/runtime/internal/found_eager_notes.h
     include/quern/runtime/internal/envelope.h
     include/quern/runtime/internal/handler_access.h
     include/quern/runtime/internal/handler_table.h
@@ -208,6 +217,7 @@ quern_cc_library(
     include/quern/runtime/internal/history_reads.h
     include/quern/runtime/internal/numbered_keys.h
     include/quern/runtime/internal/grain_access.h
+    include/quern/runtime/internal/quarantine.h
     include/quern/runtime/internal/reply_expiry.h
     include/quern/runtime/internal/remote_erasures.h
     include/quern/runtime/internal/state_copies.h
@@ -270,6 +280,7 @@ quern_cc_library(
     src/actor/restarts.cc
     src/actor/supervision.cc
     src/actor/terminated.cc
+    src/actor/wind_down.cc
     src/ask/answer_wait.cc
     src/ask/ask.cc
     src/ask/callback_ask.cc
@@ -279,6 +290,7 @@ quern_cc_library(
     src/base/actor_name.cc
     src/base/describe_exception.cc
     src/cell/actor_timers.cc
+    src/cell/caller_shares.cc
     src/cell/cell.cc
     src/cell/dead_letters.cc
     src/cell/disposition.cc
@@ -287,6 +299,7 @@ quern_cc_library(
     src/cell/mailbox_census.cc
     src/cell/message_receiver.cc
     src/cell/exclusive_section.cc
+    src/cell/overload_guard.cc
     src/cell/reentrancy.cc
     src/cell/refusals.cc
     src/cell/services.cc
@@ -305,6 +318,7 @@ quern_cc_library(
     src/grain/grain_host.cc
     src/grain/grain_kinds.cc
     src/grain/grain_lock.cc
+    src/grain/lock_queue.cc
     src/grain/kind_registration.cc
     src/grain/grain_object.cc
     src/grain/grain_proxy.cc
@@ -316,6 +330,8 @@ quern_cc_library(
     src/grain/local_reads.cc
     src/grain/locked_call.cc
     src/grain/mass_end.cc
+    src/grain/memory_bound.cc
+    src/grain/memory_gate.cc
     src/grain/nested_calls.cc
     src/grain/name_keeper.cc
     src/grain/numbered_keys.cc
@@ -325,12 +341,15 @@ quern_cc_library(
     src/grain/request_digest.cc
     src/grain/required_keys.cc
     src/grain/services.cc
+    src/grain/shedder.cc
+    src/grain/starvation_gate.cc
     src/grain/store_pacer.cc
     src/grain/store_run.cc
     src/grain/store_turn.cc
     src/grain/store_window.cc
     src/grain/store_upgrade.cc
     src/grain/tenure.cc
+    src/grain/trial.cc
     src/grain/wake_state.cc
     src/grain/worker_pools.cc
     src/inspection/actor_queries.cc
@@ -342,6 +361,7 @@ quern_cc_library(
     src/mailbox/policy_mailbox.cc
     src/memory/fiber_stack.cc
     src/memory/magazine.cc
+    src/memory/process_memory.cc
     src/memory/reused_memory.cc
     src/memory/thread_blocks.cc
     src/messaging/call_chain.cc
@@ -413,7 +433,9 @@ quern_cc_library(
     src/system/extensions.cc
     src/system/fork_watch.cc
     src/system/former_copies.cc
+    src/system/memory_pressure.cc
     src/system/metrics.cc
+    src/system/graceful_stop.cc
     src/system/grain_access.cc
     src/system/grain_ends.cc
     src/system/handler_access.cc
@@ -421,6 +443,7 @@ quern_cc_library(
     src/system/network_inbox.cc
     src/system/network_seat.cc
     src/system/prometheus_text.cc
+    src/system/quarantine.cc
     src/system/ref_codec.cc
     src/system/refs.cc
     src/system/remote_spawn.cc
@@ -437,6 +460,7 @@ quern_cc_library(
     src/system/unfinished_work.cc
     src/threading/available_cpus.cc
     src/threading/biased_lock.cc
+    src/threading/cgroups.cc
     src/threading/futex_poller.cc
     src/timer/cell_timer.cc
     src/timer/cron.cc

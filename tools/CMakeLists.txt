@@ -97,6 +97,7 @@ quern_cc_library(
     operate/drop_subscription.cc
     operate/end_grain.cc
     operate/erase.cc
+    operate/free_grain.cc
     operate/lists.cc
     operate/local_bench.cc
     operate/message_body.cc

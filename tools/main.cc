@@ -51,6 +51,7 @@ constexpr Command kCommands[] = {
     {"label", "shows or changes the labels of a datacenter", RunLabel},
     {"drain", "moves the grains off a node or a datacenter", RunDrain},
     {"end", "ends a grain whose handler does not return", RunEnd},
+    {"free", "ends the quarantine of a grain that kept crashing", RunFree},
     {"workflows", "lists workflows, shows their steps, and cancels or retries one", RunWorkflows},
     {"erase", "removes the stored content of a grain for good", RunErase},
     {"down", "removes a node from its cluster", RunDown},

@@ -53,6 +53,7 @@ class FakeEnd : public Base {
 
 struct FakeOutlet final : FakeEnd<Outlet, kOutletId> {
   const SendOptions& options() const override { return send_options; }
+  internal::Sign sign() const override { return {}; }
   void SetReceivers(size_t, std::optional<CloseReason>) override {}
   size_t Take(size_t, std::vector<Outgoing>* out) override {
     for (Outgoing& value : queue) {

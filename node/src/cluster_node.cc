@@ -28,6 +28,7 @@
 #include "process/exit_deadline.h"
 #include "process/start_signals.h"
 #include "process/systemd_notifier.h"
+#include "quarantine/node_quarantine.h"
 #include "quern/admin/http_port.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/internal/stored_grains.h"
@@ -117,6 +118,7 @@ class ClusterNode::Impl {
   Status StartSystem();
   Status PrepareSystem();
   Status StartAdminPort();
+  Status StartQuarantine();
   Status StartHttpPort();
   Status Join();
   ControlPlaneSource::Options SourceOptions() {
@@ -154,10 +156,11 @@ class ClusterNode::Impl {
   internal::HomeGuard homes_{options_, *logger_};
   std::unique_ptr<System> system_;
   std::unique_ptr<MembershipKeeper> membership_;
+  internal::NodeQuarantine quarantine_;
   std::unique_ptr<internal::AdminHost> admin_host_;
   std::unique_ptr<admin::Server> admin_;
   std::unique_ptr<HttpPort> http_;
-  internal::FirstLayouts first_layouts_;
+  internal::FirstLayouts first_layouts_{options_.allow_unaudited_store, *logger_};
   std::optional<internal::ReplySweep> reply_sweep_;
   std::optional<internal::LeaderKeeper> leaders_;
   std::optional<internal::OrderlyStop> stop_;  // last: its destructor stops the System
@@ -183,12 +186,14 @@ Status ClusterNode::Impl::Start() {
   if (status.ok()) status = StartSystem();
   if (status.ok()) status = PrepareSystem();
   if (status.ok()) status = StartAdminPort();
+  if (status.ok()) status = StartQuarantine();
   if (status.ok()) status = internal::HostKinds(*system_, options_);
   if (status.ok()) status = homes_.Check(global_.get(), *system_);
   if (status.ok()) status = StartHttpPort();
   if (status.ok()) status = Join();
   if (status.ok()) status = homes_.Record();
   if (status.ok()) {
+    quarantine_.OnJoined();
     first_layouts_.Enter(*system_, global_ != nullptr);
     stop_->Started();
     if (http_ != nullptr) http_->Open();
@@ -309,12 +314,10 @@ Status ClusterNode::Impl::StartSystem() {
   SystemOptions options = options_.system;
   log_.GiveTo(options);
   options.stop_timeout = internal::SystemStopTimeout(options.stop_timeout);
-  options.state_store = stores_.FrontOf(options.state_store);
-  if (options.state_store == nullptr) {
-    const StatusOr<StateStore*> states = OpenStates();
-    if (!states.ok()) return states.status();
-    options.state_store = *states;
-  }
+  StateStore* const given = stores_.FrontOf(options.state_store);
+  const StatusOr<StateStore*> states = given != nullptr ? given : OpenStates();
+  if (!states.ok()) return states.status();
+  options.state_store = *states;
   auto system = System::Start(std::move(options));
   if (!system.ok()) return system.status();
   system_ = *std::move(system);
@@ -394,6 +397,21 @@ Status ClusterNode::Impl::StartAdminPort() {
   return absl::OkStatus();
 }
 
+Status ClusterNode::Impl::StartQuarantine() {
+  internal::NodeQuarantine::Stores stores;
+  if (url_.kind != ControlPlaneUrl::Kind::kEmbedded) {
+    stores.plane = records_.get();
+  } else if (options_.system.state_store != nullptr) {
+    stores.catalog = dynamic_cast<StateCatalog*>(options_.system.state_store);
+  } else if (stores_.own().catalog != nullptr) {
+    stores.catalog = stores_.own().catalog.get();
+  } else if (source_->IsDurable()) {
+    stores.catalog = source_->Catalog();
+  }
+  return quarantine_.Start(*system_, options_, stores,
+                           [this] { return membership_->Describe().view; });
+}
+
 // Its hook follows the pause for load balancers, and precedes the move of the grains.
 Status ClusterNode::Impl::StartHttpPort() {
   HttpOptions options = options_.http;
@@ -418,6 +436,7 @@ Status ClusterNode::Impl::StartHttpPort() {
 
 Status ClusterNode::Impl::Join() {
   stores_.OnJoining();
+  guards_.OnJoining();
   if (Status joined = membership_->Join(); !joined.ok()) return Explain(options_, joined);
   const Status added = stop_->Joined(*membership_, source_->ServesOthers());
   if (!added.ok()) return added;

@@ -5,6 +5,7 @@ quern_cc_test(
     activation_order_test.cc
     eviction_test.cc
     failed_activation_test.cc
+    forwarders_test.cc
     grain_directory_test.cc
     grain_state_record_test.cc
     lease_renewal_test.cc
@@ -18,6 +19,8 @@ quern_cc_test(
     view_test.cc
   DEPS quern::cluster_protocol quern::control_plane_embedded quern::cluster_proto quern::runtime_testing)
 target_include_directories(quern_cluster_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)
+quern_cc_test(NAME quern_search_gate_test SRCS search_gate_test.cc DEPS quern::runtime_testing)
+target_include_directories(quern_search_gate_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)
 
 quern_cc_test(
   NAME quern_control_plane_test
@@ -31,6 +34,7 @@ quern_cc_test(
     scoped_control_plane_test.cc
     state_eraser_test.cc
     creation_tally_test.cc
+    roll_call_test.cc
     store_guard_test.cc
     store_incarnation_test.cc
     stored_text_test.cc
@@ -105,7 +109,7 @@ if(TARGET quern_cluster)
     TIMEOUT 120)
   target_include_directories(quern_node_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src ${PROJECT_SOURCE_DIR}/cluster/fuzz)
   quern_cc_test(NAME quern_parallel_activation_test SRCS parallel_activation_test.cc
-                DEPS quern::cluster quern::control_plane_embedded quern::support LABELS integration TIMEOUT 120)
+                DEPS quern::cluster quern::cluster_proto quern::control_plane_embedded quern::support LABELS integration TIMEOUT 120)
   target_include_directories(quern_parallel_activation_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)
 endif()
 quern_unit(quern_node_test nodes node_)

@@ -175,7 +175,7 @@ inline void Node::Call(const remoting::PeerAddress& to, remoting::SystemBody bod
   cluster.rewrite(body);
   executor->PostAfter(milliseconds(1), [this, to, body, done] {
     remoting::NodeIdentity from;
-    from.node_id = name;
+    from.node_id = from.advertised_address = name;
     from.process_id = member.process_id;
     Node& there = cluster.node(to.address);
     if (!done) return there.directory->OnMessage(from, body, nullptr);

@@ -25,6 +25,25 @@ TEST(LocationCacheTest, FindReturnsTheLocationThatWasPut) {
   EXPECT_EQ(cache.Find(id), At(1, 5));
 }
 
+TEST(LocationCacheTest, ALargeCacheForgetsTheLocationsThatAreNotUsed) {
+  LocationCache cache(100'000);
+  const GrainId used("cart", "0");
+  for (int key = 0; key < 50'000; ++key) cache.Put({"cart", std::to_string(key)}, At(1, 5));
+  const auto age = [&] {
+    EXPECT_TRUE(cache.Find(used).has_value());
+    for (size_t shard = 0; shard < kLocationShards; ++shard) cache.Age(shard);
+  };
+
+  for (uint32_t round = 0; round < LocationCache::kAgeMax; ++round) age();
+  EXPECT_EQ(cache.size(), 50'000u);
+  EXPECT_TRUE(cache.is_large());
+  age();
+
+  EXPECT_EQ(cache.size(), 1u);
+  EXPECT_FALSE(cache.is_large());
+  EXPECT_TRUE(cache.Find(used).has_value());
+}
+
 TEST(LocationCacheTest, TheLocationWithTheHigherEpochIsKept) {
   LocationCache cache(100);
   const GrainId id("cart", "alice");

@@ -277,7 +277,11 @@ TEST_F(RemoteActorsTest, ASpawnMayChooseItsNodeAndOptions) {
     ASSERT_TRUE(worker.ok()) << worker.status();
     EXPECT_EQ(worker->Ask(std::string("Ann"), kPatience).value(),
               "Hi, Ann, from " + std::string(node));
-    EXPECT_TRUE(absl::IsUnavailable(worker->Ask(std::string("Ben"), kPatience).status()));
+    // The reply leaves before the actor begins to stop, and an ask that comes in between is still handled.
+    Status later;
+    for (int i = 0; i < 1000 && later.ok(); ++i)
+      later = worker->Ask(std::string("Ben"), kPatience).status();
+    EXPECT_TRUE(absl::IsUnavailable(later)) << later;
   }
   const auto spawn = [&](const Datacenter& where, const SpawnOptions& options) {
     return where.Spawn<WorkerApi>("x", std::string("Hi"), options).status();

@@ -34,6 +34,7 @@ class WatchedPlane : public ScopedControlPlane, public internal::Interruptions::
 
   void Get(Table table, std::string_view key, Duration timeout, GetCallback done) override {
     ++calls;
+    if (key == damaged) return done(absl::DataLossError("it cannot be read"));
     ScopedControlPlane::Get(table, key, timeout, std::move(done));
   }
   void Update(Table table, std::string_view key, std::string value, uint64_t expected,
@@ -55,6 +56,7 @@ class WatchedPlane : public ScopedControlPlane, public internal::Interruptions::
   int calls = 0;
   int counts = 0;
   std::optional<StatusOr<RecordCount>> forced_count;
+  std::string damaged;  // a key
   bool lost_writes = false;
   bool holds_census = false;  // its writes get no answer
   std::vector<CasCallback> held;

@@ -47,6 +47,15 @@ TEST_P(ProjectionTest, AFailingEventIsRetriedUntilItIsSkippedAndTheLagIsAMetric)
   EXPECT_EQ(TapeOf(tape), "a1a2");
 }
 
+TEST_P(ProjectionTest, AnExceptionOfTheReceiverHoldsUpNoEarlierEvent) {
+  const Projection tape = ToTape();
+  PayAll("a", {1, 2, 999, 3});
+
+  ASSERT_THAT(tape.Start(*system_), IsOk());
+
+  EXPECT_EQ(AwaitError(tape, "position 3 (event 3 of a)").lag, 2U);
+}
+
 TEST_P(ProjectionTest, APauseOutlastsARestartAndAnOffsetCanBeSet) {
   const Projection tape = ToTape();
   PayAll("a", {1, 2, 3});

@@ -117,12 +117,13 @@ struct TapeData {
 };
 inline std::atomic<int> replies_to_lose = 0;
 
-// Writes down each event that it gets, and refuses payments of 9.
+// Writes down each event that it gets, refuses payments of 9, and throws on those of 999.
 struct Tape : Grain<TapeApi> {
   StatusOr<Confirmation> On(const Batch<Recorded<Paid>>& batch) {
     StatusOr<Confirmation> saved =
         tape.SaveThen(tape->marks.Apply(batch, [&](const Recorded<Paid>& paid) {
           if (paid.event.cents == 9) return absl::FailedPreconditionError("no nines");
+          if (paid.event.cents == 999) throw std::runtime_error("too many nines");
           tape->text += paid.key + std::to_string(paid.event.cents);
           return Status();
         }));

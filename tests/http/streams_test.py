@@ -49,7 +49,7 @@ class StreamsTest(NodeTest):
         new.await_id("2")
         say(node, "two\n")
 
-        self.assertEqual([(event.id, event.data["value"]["text"]) for event in (whole.next(), whole.next())], [("1", "one"), ("3", "two\n")])
+        self.assertEqual([(event.id[:2], event.data["value"]["text"]) for event in (whole.next(), whole.next())], [("1.", "one"), ("3.", "two\n")])
         self.assertEqual([(event.data["number"], event.data["type"]) for event in (rest.next(), new.next())], [(3, "Said")] * 2)
         self.assertEqual(Stream(node, "/v1/room/a/history", {"Last-Event-ID": "x"}).status, 400)
 
@@ -77,8 +77,25 @@ class StreamsTest(NodeTest):
         node.call("room/a/Forget", {"up_to": 3})
         behind, ahead = (Stream(node, "/v1/room/a/history", {"Last-Event-ID": number}) for number in ("1", "9"))
 
-        self.assertEqual([(event.name, event.id) for event in (behind.next(), behind.next())], [("lost", "3"), ("", "4")])
+        self.assertEqual([(event.name, event.id[:2]) for event in (behind.next(), behind.next())], [("lost", "3"), ("", "4.")])
         self.assertEqual(ahead.next()[:2], ("lost", "5"))
+
+    def test_an_id_from_another_past_gets_lost_and_the_own_one_does_not(self):
+        undone, restored = self.start().serving(), self.start("b").serving()
+        say(undone, "undone", times=3)
+        say(restored, "fresh", times=3)
+        stale, own = (Stream(node, "/v1/room/a/history?after=end").await_id("3") for node in (undone, restored))
+        say(restored, "next")
+
+        behind = Stream(restored, "/v1/room/a/history", {"Last-Event-ID": stale})
+        resumed = Stream(restored, f"/v1/room/a/history?after={own}")
+
+        self.assertEqual(behind.next()[:2], ("lost", own))
+        self.assertEqual([stream.next().data["value"]["text"] for stream in (behind, resumed)], ["next"] * 2)
+
+        restored.call("room/a/Forget", {"up_to": 3})
+
+        self.assertEqual(Stream(restored, "/v1/room/a/history", {"Last-Event-ID": stale}).next()[:2], ("lost", "3"))
 
     def test_a_history_resumes_on_any_node_through_kills_and_stops(self):
         url = self.broker().url()

@@ -55,6 +55,8 @@ if(TARGET quern_node AND TARGET quern_control_plane_nats)
   quern_cc_test(NAME quern_start_checks_test SRCS first_choice_test.cc lost_streams_test.cc safe_defaults_test.cc start_checks_test.cc DEPS quern::node quern::control_plane_nats quern::channel_nats
                 LABELS integration TIMEOUT 120)
   target_include_directories(quern_start_checks_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
+  quern_cc_test(NAME quern_refused_checks_test SRCS refused_checks_test.cc DEPS quern::node)
+  target_include_directories(quern_refused_checks_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
 endif()
 if(TARGET quern_node AND QUERN_BUILD_TOML)
   quern_cc_test(
@@ -85,12 +87,16 @@ if(TARGET quern_node_testing)
   quern_unit(quern_test_cluster_test failing testing/failing_consumer testing/parking)
   target_include_directories(quern_test_cluster_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src)
   quern_cc_test(NAME quern_moves_test SRCS testing/end_by_force_test.cc testing/handed_over_test.cc testing/late_tell_test.cc
-                testing/moves_test.cc
+                testing/gone_forwarder_test.cc testing/moves_test.cc testing/tell_order_property_test.cc
                 DEPS quern::node_testing TIMEOUT 120)
+  quern_cc_test(NAME quern_shared_routes_test SRCS testing/shared_routes_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_fitness_test SRCS testing/fitness_test.cc DEPS quern::node_testing TIMEOUT 120)
+  quern_cc_test(NAME quern_memory_bound_test SRCS testing/memory_bound_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_slow_store_test SRCS testing/slow_store_test.cc DEPS quern::node_testing TIMEOUT 120)
+  quern_cc_test(NAME quern_hot_receiver_test SRCS testing/hot_receiver_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_routes_test SRCS testing/call_order_test.cc testing/foreign_routee_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_accepted_work_test SRCS testing/accepted_work_test.cc DEPS quern::node_testing TIMEOUT 120)
+  quern_cc_test(NAME quern_own_stops_test SRCS testing/moved_work_test.cc testing/own_stops_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_retirement_test SRCS testing/retirement_test.cc DEPS quern::node_testing quern::cluster_proto TIMEOUT 120)
   quern_cc_test(NAME quern_test_databases_test SRCS testing/rows_failover_test.cc testing/upgrade_step_test.cc
                 DEPS quern::node_testing quern::cluster_proto TIMEOUT 120)
@@ -101,6 +107,10 @@ if(TARGET quern_node_testing)
   quern_cc_test(NAME quern_cluster_erasure_test SRCS testing/erasure_test.cc DEPS quern::node_testing absl::strings TIMEOUT 120)
   quern_cc_test(NAME quern_regions_test SRCS testing/local_reads_test.cc testing/region_storm_test.cc testing/regions_test.cc
                 DEPS quern::node_testing TIMEOUT 120)
+  quern_cc_test(NAME quern_eager_writes_test SRCS testing/eager_writes_test.cc DEPS quern::node_testing TIMEOUT 120)
+  quern_cc_test(NAME quern_crash_ledger_test SRCS crash_ledger_test.cc DEPS quern::node)
+  target_include_directories(quern_crash_ledger_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
   quern_cc_test(NAME quern_standing_work_test SRCS testing/standing_work_test.cc DEPS quern::node_testing TIMEOUT 120)
+  quern_cc_test(NAME quern_moving_topics_test SRCS testing/moving_topics_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_global_scope_test SRCS global_scope_test.cc DEPS quern::node quern::runtime_testing LABELS integration TIMEOUT 120)
 endif()

@@ -10,6 +10,11 @@ quern_unit(quern_changes_test bare_values bare_values)
 quern_unit(quern_changes_test events event_changes)
 
 quern_cc_test(
+  NAME quern_signs_test
+  SRCS signs_test.cc
+  DEPS quern::node quern::node_testing quern::runtime_testing)
+
+quern_cc_test(
   NAME quern_releases_test
   SRCS check_test.cc events_test.cc extremes_test.cc indexes_test.cc refresh_test.cc waiting_check_test.cc
   DEPS quern::postgres_state_store quern::local_postgres quern::node quern::node_testing quern::sqlite_state_store quern::runtime_testing

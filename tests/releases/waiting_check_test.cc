@@ -13,6 +13,7 @@
 #include "quern/outbox.h"
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/header_scope.h"
+#include "quern/runtime/history.h"
 #include "quern/runtime/internal/layout.h"
 #include "quern/runtime/internal/message_type.h"
 #include "quern/runtime/stored_map.h"
@@ -103,6 +104,21 @@ struct Shelf : Grain<ShelfApi<T>> {
 
   StateWithOutbox<int64_t, T> count{this};
   StoredMap<int, T> items{this, "items"};
+};
+
+struct MeterApi : Protocol<void(Fill)> {
+  static constexpr std::string_view kKind = "meter";
+};
+template <typename T>
+struct Meter : Grain<MeterApi> {
+  Status On(const Fill&, Context& context) {
+    for (const int number : {1, -5})
+      count.Send(context.Grain<SinkApi<T>>("main"), static_cast<T>(number));
+    return count.Save();
+  }
+
+  StateWithOutbox<int64_t, T> count{this};
+  History<T> history{this};
 };
 
 struct ShelfWithoutParts : Grain<ShelfApi<before::Item>> {
@@ -198,6 +214,18 @@ TEST_F(WaitingCheckTest, ItReadsTheMessagesOfAnOutbox) {
               "an outbox, which its class lacks");
 }
 
+TEST_F(WaitingCheckTest, ItReadsTheSignsOfTheNumbersInAnOutboxAndOfEvents) {
+  RunFirstRelease({KindOf<Meter<int64_t>>({.keep_events = true})}, [](ClusterNode& node) {
+    EXPECT_THAT(node.Grain<MeterApi>("a").Ask(Fill{}, kPatience), IsOk());
+  });
+
+  EXPECT_EXIT(Check({KindOf<Meter<int32_t>>({.keep_events = true})}), ExitedWithCode(0),
+              "Nothing would be refused");
+  const std::vector<HostedKind> changed = {KindOf<Meter<uint64_t>>({.keep_events = true})};
+  EXPECT_EXIT(Check(changed), ExitedWithCode(1), "int64 for the kind sink: the number is negative");
+  EXPECT_EXIT(Check(changed), ExitedWithCode(1), "the event int64, if one is outside the range");
+}
+
 TEST_F(WaitingCheckTest, ItReadsStoredReplies) {
   FillShelf("reply");
 
@@ -216,6 +244,8 @@ TEST_F(WaitingCheckTest, ItFailsForWhatTheRunningReleaseMaySendAndForWhatItCanno
 
 // It makes after::Item the one type of its name that this program receives.
 Status OpenMails(Channels& channels) { return channels.Receive<after::Item>("mails").status(); }
+// It does the same for uint64_t among the integers.
+Status OpenCounts(Channels& channels) { return channels.Receive<uint64_t>("counts").status(); }
 
 TEST_F(WaitingCheckTest, ItReadsWaitingJobsAndUnreadMessagesOfTopics) {
   constexpr char kUrl[] = "WAITING_CHECK_TEST_URL";
@@ -236,6 +266,8 @@ TEST_F(WaitingCheckTest, ItReadsWaitingJobsAndUnreadMessagesOfTopics) {
   const auto add = [&](const std::string& queue, const std::string& type, const auto& value) {
     DurableRecord record{.type = type, .topic = queue.empty() ? "items.new" : ""};
     internal::EncodeBytes(value, &record.bytes);
+    record.sign =
+        internal::SignBeside(internal::SignOf<std::decay_t<decltype(value)>>(), record.bytes);
     if (store == nullptr) return;
     const auto write = [&](auto done) {
       if (!queue.empty()) return store->Enqueue({queue, type}, record, kPatience, done);
@@ -254,12 +286,17 @@ TEST_F(WaitingCheckTest, ItReadsWaitingJobsAndUnreadMessagesOfTopics) {
 
   add("mails", "test.Item", after::Item{1});
   EXPECT_EXIT(check(), ExitedWithCode(0), "the queue mails: 1 waiting");
+  add("counts", "int64", UINT64_MAX);
+  add("counts", "int64", int64_t{5});
+  EXPECT_EXIT(check(), ExitedWithCode(0), "the queue counts: 2 waiting");
   add("bills", "test.Bill", after::Item{1});
   EXPECT_EXIT(check(), ExitedWithCode(2), "not checked: the queue bills has a test.Bill");
   add("mails", "test.Item", before::Item{1});
   add("", "test.Item", before::Item{1});
   EXPECT_EXIT(check(), ExitedWithCode(1),
               "1 of 2 messages: .*removed debt.*subscription audit: 1 waiting.*removed debt");
+  add("counts", "int64", int64_t{-5});
+  EXPECT_EXIT(check(), ExitedWithCode(1), "1 of 3 messages: the number is negative");
 }
 
 TEST(MessageTypeTest, AMessageWithoutALayoutIsRefusedOnlyIfItsNumbersHaveChanged) {

@@ -239,6 +239,10 @@ quern_runtime_test(
     unnamed_test.cc
   DEPS absl::flat_hash_set)
 
+quern_runtime_test(
+  NAME quern_process_memory_test
+  SRCS process_memory_test.cc)
+
 # Behaviour that users of other actor runtimes expect, and mistakes known from there: docs/from/goakt.md.
 quern_runtime_test(
   NAME quern_runtime_behaviours_test

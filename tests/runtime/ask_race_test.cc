@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "quern/quern.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/testing/fake_clock.h"
 #include "test_size.h"
 
@@ -127,7 +128,8 @@ struct Driver : Actor<DriverApi> {
     if (reply.ok()) {
       tally_->answered.fetch_add(1);
       if (*reply != Answer(nonce)) tally_->wrong.fetch_add(1);
-    } else if (!absl::IsDeadlineExceeded(reply.status()) && !absl::IsCancelled(reply.status())) {
+    } else if (!absl::IsDeadlineExceeded(reply.status()) && !absl::IsCancelled(reply.status()) &&
+               !internal::HasCause(reply.status(), internal::ErrorCause::kOverloaded)) {
       tally_->unexpected.fetch_add(1);
     }
   }

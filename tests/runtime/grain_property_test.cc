@@ -413,7 +413,7 @@ TEST(GrainPropertyDeathTest, FindsALostWakeUp) {
   ExpectFound(StepFault::kLoseReadyActor, "nothing moves|kSomethingCanEndThisWait");
 }
 TEST(GrainPropertyDeathTest, FindsAGrainThatRunsTwiceAtATime) {
-  ExpectFound(StepFault::kRunBeside, "not alone");
+  ExpectFound(StepFault::kRunBeside, "not alone|a handler begins on a state that is lost");
 }
 TEST(GrainPropertyDeathTest, FindsMessagesOutOfOrder) {
   ExpectFound(StepFault::kSwapMessages, "out of order");

@@ -91,6 +91,25 @@ TEST(LayoutTest, InsertedRemovedAndReorderedFieldsAreReadByName) {
   EXPECT_EQ(std::tuple(swapped.cents, swapped.limit, swapped.owner), std::tuple(5000, 900, "ann"));
 }
 
+template <typename Tags, typename Prices>
+struct Basket {
+  Tags tags;
+  std::vector<Prices> shelves;
+};
+
+TEST(LayoutTest, AListThatHasBecomeASetOrMapLosesNoElement) {
+  using Lists = Basket<std::vector<int>, std::multimap<std::string, int>>;
+  using Sets = Basket<std::set<int>, std::unordered_map<std::string, int>>;
+
+  const Sets read = Read<Sets>(Stored(Lists{{300, 1}, {{{"a", 1}, {"b", 2}}, {{"a", 3}}}})).value();
+  EXPECT_EQ(read.tags, std::set({1, 300}));
+  EXPECT_EQ(read.shelves.at(0).size(), 2U);
+  EXPECT_THAT(Refusal<Sets>(Stored(Lists{{300, 1, 300}, {}})),
+              AllOf(HasSubstr("DATA_LOSS"), HasSubstr("(tags)"), HasSubstr("equal keys")));
+  EXPECT_THAT(Refusal<Sets>(Stored(Lists{{}, {{{"a", 1}, {"a", 2}}}})), HasSubstr("equal keys"));
+  EXPECT_EQ(Read<Lists>(Stored(Lists{{7, 7}, {{{"a", 1}, {"a", 2}}}}))->shelves.at(0).size(), 2U);
+}
+
 struct Renamed {
   static constexpr std::string_view kQuernChanges =
       "renamed owner to holder, renamed cents to balance";

@@ -81,7 +81,7 @@ TEST_F(PassivationTest, AnActorStopsAfterItsNumberOfMessages) {
   EXPECT_THAT(diary_.Take(), ElementsAre("a stopped", "a gone"));
 }
 
-TEST_F(PassivationTest, MessagesBehindTheLastOneAreDeadLettered) {
+TEST_F(PassivationTest, MessagesBehindTheLastOneAreHandled) {
   auto actor = Spawn("a", {.passivate_after_messages = 2});
   EXPECT_TRUE(actor.Suspend().ok());
   Settle();
@@ -90,7 +90,8 @@ TEST_F(PassivationTest, MessagesBehindTheLastOneAreDeadLettered) {
   EXPECT_TRUE(actor.Resume().ok());
   Settle();
 
-  EXPECT_EQ(system_.dead_letters(), 3u);
+  EXPECT_EQ(system_.dead_letters(), 0u);
+  EXPECT_THAT(diary_.Take(), ElementsAre("a stopped", "a gone"));
 }
 
 TEST_F(PassivationTest, ActorsAreNotPassivatedByDefault) {

@@ -365,8 +365,8 @@ TEST_F(RouterTest, ARouteeThatRestartsGetsMessagesOnlyIfAllDo) {
 }
 
 TEST_F(RouterTest, APoolThatHasRunEmptyLogsOnceAndNamesTheWayOut) {
-  auto pool = Make(Routing::kRoundRobin, 1, {.routee = {.passivate_after_messages = 1}});
-  Ask(pool, 1);
+  auto pool = Make(Routing::kRoundRobin, 1);
+  pool.Routees().at(0).Stop();
   system_.WaitUntilQuiet();
 
   for (int i = 0; i < 2; ++i) {

@@ -8,6 +8,7 @@ quern_cc_test(
   NAME quern_transaction_test
   SRCS storm_test.cc transaction_test.cc workflow_test.cc ../examples/transactions_test.cc
   DEPS quern::node_testing quern::runtime_testing quern::fetch absl::strings)
+quern_cc_test(NAME quern_contention_test SRCS contention_test.cc DEPS quern::node_testing quern::runtime_testing)
 
 quern_cc_test(
   NAME quern_transaction_stores_test

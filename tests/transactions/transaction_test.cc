@@ -237,7 +237,8 @@ TEST_F(TransactionTest, OppositeTransfersAllFinishAndAuditsSeeTheSumWithoutAWrit
   int finished = 0;
   for (int i = 0; i < 20; ++i) {
     Go(system_, [&, i] {
-      EXPECT_THAT(Transfer(system_, i % 2 == 0 ? AToB(1) : Move{{{"a", 2}, {"b", -2}}}), IsOk());
+      const Move back{{{"a", 2}, {"b", -2}}};
+      EXPECT_THAT(Transfer(system_, i % 2 == 0 ? AToB(1) : back), IsOk());
       const Sights audit = Transfer(system_, AToB(0)).value();
       finished += audit[0].cents + audit[1].cents == 2 * kFirstCents ? 1 : 0;
     });

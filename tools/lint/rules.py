@@ -285,6 +285,7 @@ EXCEPTIONS = (
     Exception_("thread", "gossip/src/messaging/handler_queue.h", "handlers may wait, and the module has no fibers"),
     Exception_("thread", "gossip/src/messaging/handler_queue.cc", "the same threads"),
     Exception_("thread", "runtime/include/quern/runtime/internal/start_thread.h", "starts the threads of providers"),
+    Exception_("thread", "node/src/quarantine/crash_recorder.h", "a signal handler cannot post to an executor"),
     Exception_("thread", "node/src/stop/signal_stop.cc", "a signal handler cannot post to an executor"),
     Exception_("thread", "support/src/nats/login_watch.h", "interrupts a library that blocks"),
     Exception_("thread_local", "runtime/include/quern/runtime/internal/returned_messages.h", "its scope never suspends"),

@@ -1,13 +1,10 @@
 #include "base/process_usage.h"
 
 #include <time.h>
-#include <unistd.h>
 
 #include <chrono>
 #include <filesystem>
 #include <system_error>
-
-#include "quern/runtime/internal/classic_stream.h"
 
 namespace quern::admin {
 namespace {
@@ -22,14 +19,6 @@ Duration CpuTime(clockid_t clock) {
 
 Duration ThreadCpuTime() { return CpuTime(CLOCK_THREAD_CPUTIME_ID); }
 Duration ProcessCpuTime() { return CpuTime(CLOCK_PROCESS_CPUTIME_ID); }
-
-size_t ResidentBytes() {
-  size_t mapped_pages = 0;
-  size_t resident_pages = 0;
-  quern::internal::ClassicFile file("/proc/self/statm");  // proc_pid_statm(5)
-  file >> mapped_pages >> resident_pages;
-  return resident_pages * static_cast<size_t>(sysconf(_SC_PAGESIZE));
-}
 
 std::optional<size_t> OpenDescriptors() {
   std::error_code error;

@@ -7,12 +7,13 @@
 #include <optional>
 
 #include "quern/runtime/clock.h"
+#include "quern/runtime/internal/process_memory.h"
 
 namespace quern::admin {
 
 Duration ThreadCpuTime();
 Duration ProcessCpuTime();
-size_t ResidentBytes();  // 0 without /proc
+using quern::internal::ResidentBytes;
 
 // Counts the open file descriptors, one by one. Returns 0 without /proc, and nullopt if none is left
 // for the count itself.

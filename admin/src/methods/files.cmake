@@ -21,6 +21,7 @@ set(method_srcs
     src/methods/prepared_message.cc
     src/methods/member_servers.cc
     src/methods/problems.cc
+    src/methods/quarantine.cc
     src/methods/state.cc
     src/methods/steering.cc
     src/methods/store_loss.cc

@@ -96,6 +96,7 @@ std::span<const Method* const> Methods() {
                                           &kReplayParked,
                                           &kDiscardParked,
                                           &kDropSubscription,
+                                          &kFreeGrain,
                                           &kDown,
                                           &kErase};
   return kMethods;

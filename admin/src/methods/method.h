@@ -118,7 +118,7 @@ extern const Method kOverview;
 extern const Method kActorList, kKindList, kGrainList, kCallList;
 extern const Method kTop, kStack, kWaits, kDeadLetters, kTimeline;
 extern const Method kExplain, kDescribe, kAsk, kTell, kBench;
-extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain, kEndGrain, kDown;
+extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain, kEndGrain, kFreeGrain, kDown;
 extern const Method kDatacenters, kDrainDatacenter, kLabelDatacenter;
 extern const Method kAcceptLoss, kAddLayouts, kErase, kStoredState;
 extern const Method kParked, kReplayParked, kDiscardParked, kDropSubscription, kWorkflows;

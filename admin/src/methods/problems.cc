@@ -16,9 +16,11 @@
 #include "base/text.h"
 #include "methods/durable_problems.h"
 #include "methods/member_servers.h"
+#include "methods/memory_problem.h"
 #include "methods/parked.h"
 #include "methods/paused_members.h"
 #include "methods/problem_list.h"
+#include "methods/quarantine.h"
 #include "methods/store_loss.h"
 #include "methods/store_risks.h"
 #include "methods/topic_problems.h"
@@ -354,8 +356,10 @@ void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
   AddLostStateProblems(node, overview);
   AddDurableWorkProblems(node, metrics, overview);
   AddParkedProblems(node, overview);
+  AddQuarantineProblems(node, overview);
   AddTopicProblems(node, overview);
   CheckDescriptors(problems);
+  CheckMemory(metrics, problems);
   CheckHandlers(node, waits, problems);
   CheckDeadLetters(node, problems);
   CheckTimeline(node, problems);

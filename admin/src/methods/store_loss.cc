@@ -7,6 +7,7 @@
 #include <absl/synchronization/notification.h>
 
 #include "base/text.h"
+#include "methods/problem_list.h"
 #include "quern/cluster/internal/store_guards.h"
 #include "quern/runtime/internal/loss_id.h"
 
@@ -103,7 +104,16 @@ Status VerifyGlobalStore(System& system, Duration timeout) {
 
 void AddLostStateProblems(LocalNode& node, v1::OverviewResponse& overview) {
   for (const auto& guard : node.system.Service<StoreGuards>().All()) {
-    const std::string loss = guard->health().loss;
+    const cluster::StoreHealth health = guard->health();
+    if (!health.damage.empty()) {
+      Problems{overview}.Add(kCritical, "record_damaged",
+                             DescribeStore(node, *guard) + " cannot read the record of " +
+                                 CleanText(health.damage, kLossTextBytesMax) +
+                                 ", so that grain answers DATA_LOSS",
+                             "Replace the damaged replica, or restore a backup into an empty store "
+                             "(docs/operate/backup.md).");
+    }
+    const std::string& loss = health.loss;
     if (loss.empty()) continue;
     v1::Problem& problem = *overview.add_problems();
     problem.set_severity(v1::Problem::CRITICAL);

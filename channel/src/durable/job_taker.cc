@@ -116,6 +116,9 @@ bool JobTaker::Screen(const Held& held) {
   if (own_tries <= kDurableTriesDefault && TriesOf(held) <= durable_limits::kJobTriesUnsettledMax) {
     return true;
   }
+  // The crashes that have used its tries may have set its grain aside, whose refusal then postpones it.
+  if (own_tries == kDurableTriesDefault + 1 && has_quarantine_ != nullptr && has_quarantine_())
+    return true;
   Held spent = held;
   --spent.job.tries;
   Bury(std::move(spent), std::string(kNotSettled));
@@ -130,7 +133,8 @@ void JobTaker::Offer() {
         .bytes = job.record.bytes,
         .origin = {.sequence = held.history.first_sequence,
                    .redelivered = job.tries > 1 || held.history.postponements > 0},
-        .ticket = ticket};
+        .ticket = ticket,
+        .sign = job.record.sign};
     channel::Inlet::Offered offered;
     if (job.record.type == queue_.type) {
       offered.status = internal::MessageType::Check(job.record.type, job.record.bytes);

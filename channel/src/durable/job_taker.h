@@ -31,12 +31,13 @@ namespace quern::durable {
 class JobTaker final : public StoreTask {
  public:
   JobTaker(std::shared_ptr<StoreLink> link, QueueSpec queue, std::shared_ptr<channel::Inlet> inlet,
-           Logger& logger, OnStalled on_stalled)
+           Logger& logger, OnStalled on_stalled, HasQuarantine has_quarantine)
       : StoreTask(std::move(link)),
         queue_(std::move(queue)),
         inlet_(std::move(inlet)),
         logger_(logger),
-        on_stalled_(std::move(on_stalled)) {}
+        on_stalled_(std::move(on_stalled)),
+        has_quarantine_(std::move(has_quarantine)) {}
 
  private:
   struct Held {
@@ -79,9 +80,10 @@ class JobTaker final : public StoreTask {
 
   const QueueSpec queue_;
   const std::shared_ptr<channel::Inlet> inlet_;
-  Logger& logger_;                 // used only within Step()
-  const OnStalled on_stalled_;     // likewise; it may be null
-  std::map<uint64_t, Held> held_;  // by their tickets
+  Logger& logger_;                      // used only within Step()
+  const OnStalled on_stalled_;          // likewise; it may be null
+  const HasQuarantine has_quarantine_;  // likewise
+  std::map<uint64_t, Held> held_;       // by their tickets
   uint64_t last_ticket_ = 0;
   uint64_t last_offered_ = 0;
   DurableStore::CallId take_ = 0;

@@ -29,6 +29,7 @@ void JobWriter::Write(channel::Outgoing value) {
   const Duration left =
       value.deadline == kNever ? Duration::max() : value.deadline - context_.Now();
   DurableRecord record{.type = queue_.type, .bytes = std::move(value.bytes)};
+  record.sign = internal::SignBeside(outlet_->sign(), record.bytes);
   pending_[number] = std::move(value);
   link().With([&](DurableStore& store) {
     store.Enqueue(queue_, std::move(record), left,

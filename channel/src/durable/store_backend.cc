@@ -13,10 +13,11 @@ namespace {
 class StoreBackend final : public channel::DurableBackend {
  public:
   StoreBackend(std::shared_ptr<DurableStore> store, const channel::WaitContext& context,
-               Logger& logger, OnStalled on_stalled)
+               Logger& logger, OnStalled on_stalled, HasQuarantine has_quarantine)
       : context_(context),
         logger_(logger),
         on_stalled_(std::move(on_stalled)),
+        has_quarantine_(std::move(has_quarantine)),
         tasks_(std::move(store), context) {}
 
   Status AddOutlet(std::shared_ptr<channel::Outlet> outlet) override {
@@ -49,7 +50,8 @@ class StoreBackend final : public channel::DurableBackend {
       return Refuse(queue, "extend_up_to is negative; for no limit use quern::Duration::max()");
     }
     return Start(queue, *inlet,
-                 std::make_shared<JobTaker>(tasks_.link(), queue, inlet, logger_, on_stalled_));
+                 std::make_shared<JobTaker>(tasks_.link(), queue, inlet, logger_, on_stalled_,
+                                            has_quarantine_));
   }
 
   void Stop() override { tasks_.Stop(); }
@@ -73,6 +75,7 @@ class StoreBackend final : public channel::DurableBackend {
   const channel::WaitContext context_;
   Logger& logger_;
   const OnStalled on_stalled_;
+  const HasQuarantine has_quarantine_;
   StoreTasks tasks_;
 };
 
@@ -80,8 +83,10 @@ class StoreBackend final : public channel::DurableBackend {
 
 std::shared_ptr<channel::DurableBackend> MakeStoreBackend(std::shared_ptr<DurableStore> store,
                                                           const channel::WaitContext& context,
-                                                          Logger& logger, OnStalled on_stalled) {
-  return std::make_shared<StoreBackend>(std::move(store), context, logger, std::move(on_stalled));
+                                                          Logger& logger, OnStalled on_stalled,
+                                                          HasQuarantine has_quarantine) {
+  return std::make_shared<StoreBackend>(std::move(store), context, logger, std::move(on_stalled),
+                                        std::move(has_quarantine));
 }
 
 }  // namespace quern::durable

@@ -14,12 +14,14 @@
 
 namespace quern::durable {
 
-// The type of HubHooks::on_stalled.
+// The types of HubHooks::on_stalled and has_quarantine.
 using OnStalled = std::function<void(std::string_view queue, Duration lasting)>;
+using HasQuarantine = std::function<bool()>;
 
 std::shared_ptr<channel::DurableBackend> MakeStoreBackend(std::shared_ptr<DurableStore> store,
                                                           const channel::WaitContext& context,
-                                                          Logger& logger, OnStalled on_stalled);
+                                                          Logger& logger, OnStalled on_stalled,
+                                                          HasQuarantine has_quarantine);
 
 }  // namespace quern::durable
 

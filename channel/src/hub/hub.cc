@@ -19,9 +19,10 @@ const channel::WaitContext& Channels::wait_context() const { return state_->cont
 
 void Channels::SetDurableStore(std::shared_ptr<DurableStore> store) {
   state_->SetDurableBackend(
-      store == nullptr ? nullptr
-                       : durable::MakeStoreBackend(std::move(store), wait_context(),
-                                                   state_->logger(), state_->hooks().on_stalled));
+      store == nullptr
+          ? nullptr
+          : durable::MakeStoreBackend(std::move(store), wait_context(), state_->logger(),
+                                      state_->hooks().on_stalled, state_->hooks().has_quarantine));
 }
 
 StatusOr<channel::ReceiveHandle> Channels::OpenReceiver(std::string_view name,

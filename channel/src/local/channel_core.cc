@@ -120,8 +120,9 @@ ChannelStats ChannelCore::Stats() {
     Inbox& inbox = end->inbox;
     stats.receivers.push_back(
         {end->handles, inbox.size(), inbox.capacity(), inbox.waiting_receives()});
+    if (repeats()) stats.unread += inbox.CountUnticketed();
   }
-  if (repeats()) stats.unread = stats.depth() + returned_.waiting();
+  if (repeats()) stats.unread += returned_.waiting();
   // The queue gives a returned value a second outcome, which is not that of a send.
   const uint64_t passed_on = returned_.total() - returned_.waiting() - returned_in_vain_;
   stats.accepted = queue_.count(SendOutcome::kAccepted) - passed_on;

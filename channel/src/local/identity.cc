@@ -58,9 +58,11 @@ Status Identity::Encode(const void* value, std::string* out) const {
       Reason::kMessageTooLarge);
 }
 
-Status Identity::Decode(std::string_view bytes, void* slot) const {
-  Status status;
-  const auto decode = [&] { status = type.decode(bytes, slot); };
+Status Identity::Decode(std::string_view bytes, internal::Sign writer, void* slot) const {
+  Status status = internal::CheckSign(writer, type.sign, bytes);
+  const auto decode = [&] {
+    if (status.ok()) status = type.decode(bytes, slot);
+  };
   const auto thrown = internal::ThrownBy([&] { decode_scope ? decode_scope(decode) : decode(); });
   if (thrown.has_value()) status = absl::UnknownError("the codec has thrown: " + *thrown);
   if (status.ok()) return status;

@@ -40,8 +40,8 @@ struct Identity {
   Status Encode(const void* value, std::string* out) const;
 
   // Constructs a value in `slot` if it succeeds.
-  //   DATA_LOSS  The codec has refused the bytes, or has thrown.
-  Status Decode(std::string_view bytes, void* slot) const;
+  //   DATA_LOSS  The codec has refused the bytes or has thrown, or the number needs the sign of its writer.
+  Status Decode(std::string_view bytes, internal::Sign writer, void* slot) const;
 };
 
 // Returns the name of a type as C++ writes it.

@@ -37,6 +37,7 @@ class Inbox {
         bytes_max_(options.buffer_bytes) {}
 
   size_t size() const { return ring_.size(); }
+  size_t CountUnticketed() const { return ring_.CountUnticketed(); }
   size_t capacity() const { return capacity_; }
   uint64_t received() const { return received_; }
   // Receives wait only while the buffer is empty.

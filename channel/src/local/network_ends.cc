@@ -33,6 +33,7 @@ class OutletAdapter final : public EndAdapter<Outlet, SendEnd> {
   using EndAdapter::EndAdapter;
 
   const SendOptions& options() const override { return end_->options; }
+  internal::Sign sign() const override { return core_.identity().type.sign; }
 
   void Bind(std::function<void()> wake) override {
     NetworkWake shared = std::make_shared<std::function<void()>>(std::move(wake));
@@ -228,7 +229,7 @@ class InletAdapter final : public EndAdapter<Inlet, ReceiveEnd> {
   size_t Decode(std::span<const Incoming> values, Offered* offered) {
     if (scratch_.get() == nullptr) scratch_ = ValueMemory(core_.identity().type, kBatchMax);
     for (size_t i = 0; i < values.size(); ++i) {
-      offered->status = core_.identity().Decode(values[i].bytes, Scratch(i));
+      offered->status = core_.identity().Decode(values[i].bytes, values[i].sign, Scratch(i));
       if (!offered->status.ok()) return i;
     }
     return values.size();

@@ -22,6 +22,7 @@
 #include "quern/channel/origin.h"
 #include "quern/channel/receipt.h"
 #include "quern/runtime/clock.h"
+#include "quern/runtime/internal/sign.h"
 #include "quern/runtime/status.h"
 
 namespace quern::channel {
@@ -47,7 +48,8 @@ struct Outgoing {
 struct Incoming {
   std::string_view bytes{};
   Origin origin{};
-  uint64_t ticket = 0;  // if it is not 0, it returns through TakeHandled()
+  uint64_t ticket = 0;    // if it is not 0, it returns through TakeHandled()
+  internal::Sign sign{};  // of the sender's type
 };
 
 // A value that the program has dealt with. One that is destroyed unread is never reported.
@@ -92,6 +94,7 @@ class Outlet : public NetworkEnd {
   };
 
   virtual const SendOptions& options() const = 0;
+  virtual internal::Sign sign() const = 0;
 
   // Tells the number of receivers in other processes. While it is above 0, all values go through
   // Take(), and the network also chooses among the inlets of this process. With 0, the values that

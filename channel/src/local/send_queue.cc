@@ -163,7 +163,7 @@ void SendQueue::Dispatch(Parcel& parcel, Aftermath& after) {
   if (Overdue(parcel)) return End(parcel, identity_.Expired(/*has_receivers=*/true), after);
   if (parcel.value == nullptr) {  // it was meant for the network
     void* const slot = parcel.Allocate();
-    if (Status status = identity_.Decode(parcel.bytes, slot); !status.ok()) {
+    if (Status status = identity_.Decode(parcel.bytes, identity_.type.sign, slot); !status.ok()) {
       return End(parcel, {.outcome = SendOutcome::kRejected, .status = std::move(status)}, after);
     }
     parcel.value = slot;

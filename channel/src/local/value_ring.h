@@ -54,6 +54,13 @@ class ValueRing {
 
   size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
+  // Returns the number of values without a ticket, which the network would not deliver again.
+  size_t CountUnticketed() const {
+    size_t ticketed = 0;
+    for (size_t i = 0; tagged_ && i < size_; ++i)
+      ticketed += tags_[(first_ + i) & (slots_ - 1)].ticket != 0 ? 1 : 0;
+    return size_ - ticketed;
+  }
 
   // Moves `value` to the back.
   void Push(void* value, const ValueTag& tag) {

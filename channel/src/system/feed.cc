@@ -174,7 +174,7 @@ class FeedLoop {
   bool DeliverOrLose() {
     std::optional<Status> status = Deliver();
     if (HasStopped(*status) && PutBack()) return false;
-    if (!status->ok() && core().repeats() && is_intact_) status = Repeat(*status);
+    if (MayRepeat(*status)) status = Repeat(*status);
     if (!status.has_value()) return false;
     if (!status->ok()) {
       core().CountLost(1);
@@ -182,6 +182,13 @@ class FeedLoop {
                                   internal::WithoutReceiverCauses(*status).ToString()));
     }
     return MayGoOn(*status);
+  }
+
+  // A value that no handler has seen may be repeated even if it is sent at most once.
+  bool MayRepeat(const Status& delivered) const {
+    return !delivered.ok() && is_intact_ &&
+           (core().repeats() ||
+            (absl::IsUnavailable(delivered) && HasNotStarted(delivered, state_->target)));
   }
 
   // Repeats a value that has failed, with exponential backoff, and returns the last result. An error
@@ -192,6 +199,7 @@ class FeedLoop {
     support::Backoff backoff(kFeedPause, std::max(options.retry_delay, kFeedPause));
     Retries retries;
     for (int64_t tries = core().TriesOf(courier_->origin()) + 1; !status.ok(); ++tries) {
+      if (!core().repeats() && !MayRepeat(status)) break;
       if (tries >= options.tries_max && !MayPass(status)) break;
       if (tries == kTriesQuiet) WarnOfRepeats(status);
       retries.NoteFailure(*system_);

@@ -6,6 +6,7 @@
 
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/metric_names.h"
+#include "quern/runtime/internal/quarantine.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/internal/unfinished_work.h"
 #include "quern/runtime/metrics.h"
@@ -57,6 +58,8 @@ SystemChannels::SystemChannels(System& system)
                [&system](std::string_view name, Duration lasting) {
                  system.Service<durable::Parking>().NoteStalled(name, lasting);
                },
+           .has_quarantine =
+               [&system] { return !system.Service<internal::Quarantine>().grains().empty(); },
            .reopen = &channel::ReopenAfterRestart}),
       system_(system) {}
 
@@ -81,7 +84,7 @@ void SystemChannels::SetFeedFinishTimeout(Duration timeout) {
 // Senders in other processes, and the store, deliver their unread values again.
 void SystemChannels::AddUnfinished(std::vector<internal::UnfinishedWork>& work) const {
   for (const ChannelStats& one : Stats().channels) {
-    const size_t unread = one.durable || !one.remote_senders.empty() ? 0 : one.unread;
+    const size_t unread = one.durable ? 0 : one.unread;
     work.push_back(
         {.place = internal::UnfinishedWork::Place::kChannel,
          .name = "channel " + one.name,

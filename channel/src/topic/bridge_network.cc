@@ -17,15 +17,13 @@ BridgeNetwork::~BridgeNetwork() {
   broker_->signals().PokeNetwork();
 }
 
-// Only the bridge itself has work when its hub has news.
+// Only the bridge itself, and one that retires, has work when its hub has news.
 void BridgeNetwork::SetLayout(const internal::BridgeLayout& layout) {
-  std::function<void()> post;
-  if (layout.bridge == host_.address) {
-    post = [&executor = host_.executor, serve = ServeLater(/*tick=*/false)] {
-      executor.Post(serve);
-    };
+  is_bridge_ = layout.bridge == host_.address;
+  if (is_bridge_) {
+    broker_->signals().SetBridge(
+        [&executor = host_.executor, serve = ServeLater(/*tick=*/false)] { executor.Post(serve); });
   }
-  broker_->signals().SetBridge(std::move(post));
   broker_->SetLayout(layout);
   Serve(/*tick=*/false);
 }
@@ -47,6 +45,7 @@ void BridgeNetwork::Serve(bool tick) {
   if (tick) ticking_ = false;
   Broker::BridgeWork work = broker_->ServeBridge(tick);
   Send(std::move(work.packets));
+  if (!is_bridge_ && !work.busy) broker_->signals().SetBridge(nullptr);
   if (work.busy && !std::exchange(ticking_, true)) {
     host_.executor.PostAfter(topic_limits::kProbeInterval, ServeLater(/*tick=*/true));
   }

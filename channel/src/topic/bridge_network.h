@@ -31,6 +31,7 @@ class BridgeNetwork final : public internal::TopicBridge {
 
   const std::shared_ptr<Broker> broker_;  // the node may end after the hub
   const internal::BridgeHost host_;
+  bool is_bridge_ = false;
   bool ticking_ = false;
   support::Lifetime lifetime_;
 };

@@ -67,18 +67,17 @@ Status Broker::Check(const Publication& publication) {
 
 // Valid after Find() for this message.
 Route* Broker::ExporterOf(const Publication& publication) {
-  return publication.stays || links_.is_bridge() ? nullptr : routes_.exporter().route;
+  return publication.stays || links_.exports_own() ? nullptr : routes_.exporter().route;
 }
 
 size_t Broker::Export(Publication publication, Route* exporter) {
-  if (exporter == nullptr && (publication.stays || !links_.is_bridge())) return 0;
-  publication.origin = origin_;
-  publication.number = published_;
+  if (exporter == nullptr && (publication.stays || !links_.exports())) return 0;
   publication.outbound = true;
-  return exporter != nullptr ? routes_.Push(*exporter, publication) : links_.Export(publication);
+  return exporter != nullptr ? routes_.PushToExporter(*exporter, publication)
+                             : links_.Export(publication);
 }
 
-StatusOr<Published> Broker::TryPublish(const Publication& publication, bool force) {
+StatusOr<Published> Broker::TryPublish(Publication publication, bool force) {
   const absl::MutexLock lock(&mutex_);
   const Listeners listeners = Find(publication.topic, publication.type);
   if (Status refusal = Refusal(publication, listeners); !refusal.ok()) return refusal;
@@ -94,7 +93,8 @@ StatusOr<Published> Broker::TryPublish(const Publication& publication, bool forc
     return Error(absl::StatusCode::kResourceExhausted, publication.topic,
                  "member " + Quote(full->node) + " is too far behind");
   }
-  ++published_;
+  publication.origin = origin_;
+  publication.number = ++published_;
   if (const size_t others = here.other_types + elsewhere.other_types) totals_->other_type += others;
   const Published published{
       .subscribers = subscribers_.Deliver(here, publication),
@@ -135,7 +135,7 @@ Status Broker::Subscribe(std::unique_ptr<Subscription> subscription) {
       if (!same.ok()) return same;
     }
     const uint64_t id = ++last_subscription_;
-    subscription->inlet().Bind([signals = signals_, id] { signals->Wake(id); });
+    subscription->Bind([signals = signals_, id] { signals->Wake(id); });
     subscribers_.Add(id, std::move(subscription));
     if (subscribers_.interests_changed()) signals_->Poke();
   }
@@ -151,10 +151,10 @@ Status Broker::AwaitSubscribers(std::string_view topic, std::string_view type, s
     const absl::MutexLock lock(&mutex_);
     const Listeners listeners = Find(topic, type);
     refusal = Refusal({.topic = topic, .type = type}, listeners);
-    found =
-        std::ranges::count_if(listeners.elsewhere.listeners, &Route::live) +
-        (listeners.here.listeners.empty() ? 0 : 1) +
-        (links_.is_bridge() ? links_.CountSubscribers(topic, type) : routes_.exporter().processes);
+    found = std::ranges::count_if(listeners.elsewhere.listeners, &Route::live) +
+            (listeners.here.listeners.empty() ? 0 : 1) +
+            (links_.exports_own() ? links_.CountSubscribers(topic, type)
+                                  : routes_.exporter().processes);
     return found >= count || !refusal.ok();
   });
   if (end == WaitEnd::kWoken) return refusal;
@@ -225,6 +225,11 @@ void Broker::EndAttachment(uint64_t attachment) {
     if (attachment == attachment_) Detach();
   }
   signals_->changes().NotifyAll();
+}
+
+void Broker::ChooseOrigin(Random& random) {
+  const absl::MutexLock lock(&mutex_);
+  if (origin_ == 0) origin_ = random.Next() | 1;
 }
 
 void Broker::OnMember(uint64_t attachment, const gossip::Member& member, Random& random) {
@@ -333,6 +338,11 @@ void Broker::SetLayout(const internal::BridgeLayout& layout) {
   links_.SetLayout(layout, context_.Now());
 }
 
+Duration Broker::ExportWait() {
+  const absl::MutexLock lock(&mutex_);
+  return links_.ExportWait(context_.Now());
+}
+
 // A member that is too far behind loses the message, because a wait would hold up all others.
 bool Broker::Import(Publication publication) {
   publication.outbound = false;
@@ -385,6 +395,7 @@ Broker::BridgeWork Broker::ServeBridge(bool tick) {
       mutex_.AssertHeld();
       return Import(publication);
     };
+    if (links_.shifts()) links_.Shift(routes_.FindBridges(), now);
     if (tick) links_.Tick(import, now, &work.packets);
     links_.Pump(now, &work.packets);
     imports_.Pump(links_.node(), [this](const Publication& publication) {

@@ -47,6 +47,7 @@ class Broker {
                           Duration timeout);
   Status Flush(Duration timeout, bool cancellable);
   TopicStats Stats();
+  Duration ExportWait();
   void Stop();
 
   // ---- For the network. Calls with an old `attachment` do nothing.
@@ -55,6 +56,8 @@ class Broker {
   uint64_t NextAttachment();
   void EndAttachment(uint64_t attachment);
 
+  // Makes the messages of this hub identifiable. Only the first call has an effect.
+  void ChooseOrigin(Random& random);
   void OnMember(uint64_t attachment, const gossip::Member& member, Random& random);
   // Takes a packet that is an ack or is valid. An answer is appended to `out`.
   void OnPacket(uint64_t attachment, const gossip::MemberId& from, channel::v1::TopicPacket& packet,
@@ -101,7 +104,7 @@ class Broker {
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   Status Refusal(const Publication& publication, const Listeners& listeners) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  StatusOr<Published> TryPublish(const Publication& publication, bool force);
+  StatusOr<Published> TryPublish(Publication publication, bool force);
   bool DeliverInbound(const Publication& publication) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool Import(Publication publication) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   Route* ExporterOf(const Publication& publication) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -40,26 +40,56 @@ void DatacenterLinks::Close() {
   for (auto link = links_.begin(); link != links_.end();) link = Remove(link);
   address_.clear();
   bridge_.clear();
+  shift_ = {};
+  ++foreign_version_;
 }
 
 // A member that is the bridge no longer still completes its streams.
 void DatacenterLinks::SetLayout(const internal::BridgeLayout& layout, Time now) {
   const bool was_bridge = is_bridge();
+  const bool has_exported = exports();
   bridge_ = layout.bridge;
+  if (is_bridge() != was_bridge) {
+    was_bridge ? shift_.LoseRole(!ForeignInterests().empty(), now) : shift_.GainRole(now);
+    ++foreign_version_;
+  }
+  if (!exports()) DropInterests();
   for (auto next = links_.begin(); next != links_.end();) {
     Link& link = next->second;
     // The stream of a bridge that returns continues, so the receiver would not notice the gap.
-    if (is_bridge() && !was_bridge && link.has_carried) link.stream.Interrupt();
-    if (!is_bridge()) {
-      SetInterests(link, {});
-      link.version = link.told = link.confirmed = 0;
-    }
+    if (is_bridge() && !has_exported && link.has_carried) link.stream.Interrupt();
+    if (!is_bridge()) link.version = link.told = link.confirmed = 0;
     next = layout.gateways.contains(next->first) ? std::next(next) : Remove(next);
   }
   if (!is_bridge()) return;
   for (const auto& [name, gateways] : layout.gateways) {
     (links_.contains(name) ? links_.at(name) : Add(name, now)).gateways = gateways;
   }
+}
+
+void DatacenterLinks::Shift(const OtherBridges& others, Time now) {
+  bool knows_all = true;
+  for (auto& [name, link] : links_) {
+    knows_all = knows_all && link.version != 0;
+    // A former bridge gets no greetings, so only a stream without an answer shows a silence.
+    if (!is_bridge() && (link.stream.idle() || shift_.holds())) link.heard_at = now;
+  }
+  const std::pair before(shift_.learns(), shift_.retires());
+  shift_.Update({is_bridge(), others, knows_all, HasSentAll(now)}, now);
+  if (before != std::pair(shift_.learns(), shift_.retires())) ++foreign_version_;
+  if (!exports()) DropInterests();
+}
+
+bool DatacenterLinks::HasSentAll(Time now) const {
+  return std::ranges::all_of(links_, [&](const auto& entry) {
+    return entry.second.stream.idle() || IsSilent(entry.second, now);
+  });
+}
+
+// The streams of a bridge that has no successor may never be idle.
+Duration DatacenterLinks::ExportWait(Time now) const {
+  if (!shift_.retires() && HasSentAll(now)) return Duration::zero();
+  return is_bridge() && !shift_.holds() ? kNewsTime : BridgeShift::kRetirementMax;
 }
 
 DatacenterLinks::Link& DatacenterLinks::Add(const std::string& datacenter, Time now) {
@@ -88,12 +118,19 @@ void DatacenterLinks::SetInterests(Link& link, std::vector<Interest> interests) 
   ++foreign_version_;
 }
 
+void DatacenterLinks::DropInterests() {
+  for (auto& [name, link] : links_) SetInterests(link, {});
+}
+
 std::vector<Interest> DatacenterLinks::ForeignInterests() const {
+  if (shift_.learns()) return {};
   InterestSum sum;
   for (const auto& [name, link] : links_) {
     for (const Interest& interest : link.interests) sum.Add(interest);
   }
-  return sum.Announced();
+  std::vector<Interest> interests = sum.Announced();
+  if (shift_.retires()) interests.push_back(RetirementMark());
+  return interests;
 }
 
 size_t DatacenterLinks::CountSubscribers(std::string_view topic, std::string_view type) const {
@@ -172,7 +209,7 @@ void DatacenterLinks::OnGreeting(Link& link, const std::string& from,
 // ---- Streams
 
 size_t DatacenterLinks::Export(Publication publication) {
-  if (!is_bridge()) {
+  if (!exports()) {
     if (publication.lost == 0) ++dropped_;
     return 0;
   }
@@ -230,9 +267,14 @@ void DatacenterLinks::OnPacket(const std::string& datacenter, const std::string&
     if (!again.has_value()) return;
     resent_ += *again;
     link->heard_at = now;
+    if (!is_bridge()) link->address = from;
     return;
   }
   if (!is_bridge()) {
+    // The bridge at the other end may change while this one completes its stream.
+    if (link != nullptr && !packet.greeting().bridge().empty()) {
+      link->address = packet.greeting().bridge();
+    }
     if (packet.greeting().is_answer()) return;
     BridgePacket pointer;
     pointer.mutable_greeting()->set_bridge(bridge_);
@@ -251,7 +293,7 @@ void DatacenterLinks::OnPacket(const std::string& datacenter, const std::string&
 void DatacenterLinks::Pump(Time now, Packets* out) {
   for (auto& [name, link] : links_) {
     Greet(link, now, out);
-    if (link.address.empty() || link.stream.idle()) continue;
+    if (link.address.empty() || link.stream.idle() || shift_.holds()) continue;
     while (const auto packet = link.stream.NextPacket(node_, topic_limits::kPacketBytes)) {
       out->push_back({link.address, Wrap(*packet)});
       link.probed_at = now;
@@ -259,11 +301,23 @@ void DatacenterLinks::Pump(Time now, Packets* out) {
   }
 }
 
+// A former bridge does not greet, so its probes search for a receiver that has changed.
+void DatacenterLinks::Probe(Link& link, Time now, Packets* out) const {
+  const Duration pause =
+      IsSilent(link, now) ? topic_limits::kGreetingInterval : topic_limits::kProbeInterval;
+  if (link.stream.idle() || link.address.empty() || shift_.holds()) return;
+  if (link.probed_at > now - pause) return;
+  link.probed_at = now;
+  const std::string probe = Wrap(link.stream.Probe(node_));
+  out->push_back({link.address, probe});
+  if (is_bridge() || link.gateways.empty() || now - link.heard_at < 2 * pause) return;
+  out->push_back({link.gateways[link.next_gateway++ % link.gateways.size()], probe});
+}
+
 void DatacenterLinks::Tick(InStreams::Deliver import, Time now, Packets* out) {
   for (auto next = links_.begin(); next != links_.end();) {
     Link& link = next->second;
-    const bool silent = IsSilent(link, now);
-    if (!is_bridge() && (silent || link.stream.idle())) {
+    if (!is_bridge() && !shifts() && (IsSilent(link, now) || link.stream.idle())) {
       next = Remove(next);
       continue;
     }
@@ -272,11 +326,7 @@ void DatacenterLinks::Tick(InStreams::Deliver import, Time now, Packets* out) {
     if (silence >= topic_limits::kDatacenterSilenceMax && std::exchange(link.inbound, 0) != 0) {
       import({.interrupted = true});
     }
-    const Duration pause = silent ? topic_limits::kGreetingInterval : topic_limits::kProbeInterval;
-    if (!link.stream.idle() && !link.address.empty() && link.probed_at <= now - pause) {
-      link.probed_at = now;
-      out->push_back({link.address, Wrap(link.stream.Probe(node_))});
-    }
+    Probe(link, now, out);
     const auto current = next++;
     if (silence < topic_limits::kStreamRetention || (link.interests.empty() && link.stream.idle()))
       continue;
@@ -288,8 +338,9 @@ void DatacenterLinks::Tick(InStreams::Deliver import, Time now, Packets* out) {
 }
 
 bool DatacenterLinks::busy() const {
-  return std::ranges::any_of(
-      links_, [this](const auto& entry) { return !is_bridge() || NeedsGreetings(entry.second); });
+  return shifts() || std::ranges::any_of(links_, [this](const auto& entry) {
+           return !is_bridge() || NeedsGreetings(entry.second);
+         });
 }
 
 void DatacenterLinks::AddTo(Time now, TopicStats* stats) const {

@@ -1,6 +1,6 @@
 // The links of a bridge to the bridges of other datacenters: what each side subscribes to, and one stream in
-// each direction (docs/internals/topics.md). A member that is not the bridge only points to it. Nothing here
-// ever makes a publisher wait.
+// each direction (docs/internals/topics.md). A member that is not the bridge points to it, and exports only
+// while it retires. Nothing here ever makes a publisher wait.
 //
 // Owner only. It does no I/O, and the time is an argument.
 
@@ -16,6 +16,7 @@
 #include "quern/channel/topic_stats.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/internal/topic_bridge.h"
+#include "topic/bridge_shift.h"
 #include "topic/in_streams.h"
 #include "topic/interests.h"
 #include "topic/out_stream.h"
@@ -39,6 +40,18 @@ class DatacenterLinks {
 
   bool is_bridge() const { return !address_.empty() && bridge_ == address_; }
   const std::string& node() const { return node_; }
+
+  // Returns true if it accepts messages for other datacenters.
+  bool exports() const { return is_bridge() || shift_.retires(); }
+  // Returns true if the own messages should take this way even if another member offers one.
+  bool exports_own() const {
+    return is_bridge() ? !shift_.learns() : shift_.retires() && !shift_.has_successor();
+  }
+  // Advances a change of the bridge. Call it before Pump() and Tick() while shifts().
+  void Shift(const OtherBridges& others, Time now);
+  bool shifts() const { return shift_.is_active(); }
+  // Implements Topics::ExportWait().
+  Duration ExportWait(Time now) const;
 
   // Sets the interests of the members of this datacenter.
   void SetInterests(std::vector<Interest> interests);
@@ -92,6 +105,9 @@ class DatacenterLinks {
   static bool IsSilent(const Link& link, Time now) {
     return now - link.heard_at >= topic_limits::kSilenceMax;
   }
+  bool HasSentAll(Time now) const;
+  void DropInterests();
+  void Probe(Link& link, Time now, Packets* out) const;
   bool NeedsGreetings(const Link& link) const;
   std::string Greeting(const Link& link, bool complete, bool is_answer) const;
   void Greet(Link& link, Time now, Packets* out);
@@ -106,6 +122,7 @@ class DatacenterLinks {
   std::string address_;  // empty while it is closed
   Random* random_ = nullptr;
   std::string bridge_;
+  BridgeShift shift_;
   std::vector<Interest> interests_;
   uint64_t version_ = 0;  // of `interests_`; it begins at random, so no other bridge has the same
   uint64_t foreign_version_ = 0;

@@ -16,6 +16,7 @@ list(APPEND srcs
      src/topic/name_check.cc
      src/topic/out_stream.cc
      src/topic/routes.cc
+     src/topic/spool.cc
      src/topic/subscribers.cc
      src/topic/subscription.cc
      src/topic/topic_log.cc
@@ -23,5 +24,7 @@ list(APPEND srcs
      src/topic/topic_stats.cc
      src/topic/topics.cc)
 list(APPEND private_deps quern::topic_proto absl::time)
-list(APPEND actor_hdrs include/quern/channel/internal/grain_subscriptions.h include/quern/channel/system_topics.h include/quern/topics.h)
-list(APPEND actor_srcs src/topic/grain_feed.cc src/topic/subscription_grain.cc src/topic/subscription_kinds.cc src/topic/system_topics.cc)
+list(APPEND actor_hdrs include/quern/channel/internal/grain_subscriptions.h include/quern/channel/internal/subscription_moves.h
+     include/quern/channel/system_topics.h include/quern/topics.h)
+list(APPEND actor_srcs src/topic/grain_courier.cc src/topic/grain_feed.cc src/topic/remainder_sender.cc
+     src/topic/subscription_grain.cc src/topic/subscription_kinds.cc src/topic/system_topics.cc)

@@ -1,51 +1,18 @@
 #include "topic/grain_feed.h"
 
+#include <chrono>
 #include <utility>
 
 #include "quern/channel/system_topics.h"
+#include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/system.h"
 #include "topic/subscription.h"
 
 namespace quern::topic {
 namespace {
 
-// A courier that notes the last handled sequence, and adds the interruptions of earlier feeds.
-class ResumingCourier final : public channel::Courier {
- public:
-  ResumingCourier(std::unique_ptr<Courier> inner, const TopicType& type, uint64_t interruptions,
-                  std::shared_ptr<std::atomic<uint64_t>> handled)
-      : inner_(std::move(inner)),
-        type_(type),
-        interruptions_(interruptions),
-        handled_(std::move(handled)) {}
-
-  Status Take() override {
-    Status taken = inner_->Take();
-    TopicHeader* const header = taken.ok() ? type_.header(value()) : nullptr;
-    if (header != nullptr) header->interruptions += interruptions_;
-    return taken;
-  }
-  // The replay of a parked message has no sequence.
-  Status Deliver(const AskOptions& options) override {
-    Status delivered = inner_->Deliver(options);
-    if (delivered.ok() && origin().sequence != 0) *handled_ = origin().sequence;
-    return delivered;
-  }
-
-  const channel::ReceiveHandle& handle() const override { return inner_->handle(); }
-  bool CanRepeat() const override { return inner_->CanRepeat(); }
-  void* value() override { return inner_->value(); }
-  const Origin& origin() const override { return inner_->origin(); }
-  void Announce(ChannelClosed closed) override { inner_->Announce(std::move(closed)); }
-  bool Encode(std::string* bytes) const override { return inner_->Encode(bytes); }
-  Status Decode(std::string_view bytes) override { return inner_->Decode(bytes); }
-
- private:
-  const std::unique_ptr<Courier> inner_;
-  const TopicType& type_;
-  const uint64_t interruptions_;
-  const std::shared_ptr<std::atomic<uint64_t>> handled_;
-};
+// A feed waits this long for the next page of a former one.
+constexpr Duration kRemainderSilenceMax = std::chrono::seconds(5);
 
 // Returns the options with which a subscription continues behind its earlier feed.
 SubscriptionOptions OptionsToResume(const StoredSubscription& stored) {
@@ -62,11 +29,12 @@ SubscriptionOptions OptionsToResume(const StoredSubscription& stored) {
 }  // namespace
 
 GrainFeed::GrainFeed(const SubscriberKind& kind, const std::string& key, StoredSubscription stored,
-                     bool resumes)
+                     bool resumes, std::vector<uint64_t> remainders)
     : system_(*kind.system),
       target_(internal::GrainProxy(system_.core(), *kind.api, kind.kind, key)),
       stored_(std::move(stored)),
       handled_(std::make_shared<std::atomic<uint64_t>>(stored_.handled)),
+      remainders_(std::move(remainders)),
       resumes_(resumes) {
   for (const SubscriberType* type : kind.types) {
     if (type->values->message.wire_name() == stored_.type) type_ = type;
@@ -76,36 +44,86 @@ GrainFeed::GrainFeed(const SubscriberKind& kind, const std::string& key, StoredS
         LogLevel::kWarn,
         "the subscription of a grain waits for a program that subscribes to its type",
         {{"grain", target_->Path()}, {"pattern", stored_.pattern}, {"type", stored_.type}});
-  } else if (resumes && type_->has_header && !IsDurable(stored_.options.Unpack())) {
+  } else if (resumes && type_->has_header && !IsDurable(stored_.options.Unpack()) &&
+             remainders_.empty()) {
     ++stored_.interruptions;
   }
 }
 
 Status GrainFeed::Open(bool replaces) {
+  if (is_open_ && run_ != nullptr && !run_->has_ended) return absl::OkStatus();
   if (type_ != nullptr) {
-    const auto make_courier = [type = type_, target = target_, earlier = stored_.interruptions,
-                               handled = handled_](channel::ReceiveHandle handle) {
-      return std::make_unique<ResumingCourier>(type->make_courier(std::move(handle), target),
-                                               *type->values, earlier, handled);
+    const SubscriptionOptions options =
+        resumes_ ? OptionsToResume(Stored()) : stored_.options.Unpack();
+    std::shared_ptr<Spool> spool;
+    std::shared_ptr<PlainRun> run;
+    if (!IsDurable(options)) {
+      Close();
+      spool = std::make_shared<Spool>(system_.clock(), remainders_, stored_.interruptions);
+      run = std::make_shared<PlainRun>();
+      run->spool = spool;
+      run->target = target_->Path();
+    }
+    const auto make_courier = [type = type_, target = target_, handled = handled_,
+                               run](channel::ReceiveHandle handle) {
+      return std::make_unique<GrainCourier>(type->make_courier(std::move(handle), target), handled,
+                                            run);
     };
+    hub_interruptions_ = system_.topics().losses().interruptions;
     const Status opened =
-        system_.topics().Listen(stored_.pattern, *type_->values, target_,
-                                resumes_ ? OptionsToResume(Stored()) : stored_.options.Unpack(),
-                                type_->delivered_name(), make_courier, resumes_ || replaces);
+        system_.topics().Listen(stored_.pattern, *type_->values, target_, options,
+                                type_->delivered_name(), make_courier, resumes_ || replaces, spool);
     if (!opened.ok()) return opened;
+    // There is no reader if other code has subscribed the grain in this System before.
+    if (run != nullptr && run->reader != nullptr) run_ = std::move(run);
   }
+  remainders_.clear();
+  heard_at_ = system_.clock().Now();
   is_open_ = resumes_ = true;
   return absl::OkStatus();
 }
 
 void GrainFeed::Close() {
   if (!std::exchange(is_open_, false)) return;
+  stored_ = Stored();
+  run_.reset();
   system_.topics().Forget(stored_.pattern, stored_.type, target_).IgnoreError();
+}
+
+std::unique_ptr<RemainderSender> GrainFeed::Leave() {
+  const std::shared_ptr<PlainRun> run = run_;
+  if (run == nullptr || run->has_ended) {
+    Close();
+    return nullptr;
+  }
+  remainders_ = run->spool->Leave();
+  remainders_.push_back(internal::RandomOf(system_).Next());
+  run->halts = true;
+  Feed feed = system_.topics().Withdraw(stored_.pattern, stored_.type, target_);
+  Close();
+  return std::make_unique<RemainderSender>(
+      RemainderSender::Parts{system_, stored_.pattern, *type_->values, remainders_.back(), run,
+                             std::move(feed), hub_interruptions_});
+}
+
+RemainderReceipt GrainFeed::Accept(const RemainderPage& page) {
+  const auto progress = run_ == nullptr ? std::nullopt : run_->spool->Accept(page.part, page.first);
+  if (!progress.has_value()) return {};
+  heard_at_ = system_.clock().Now();
+  return {.is_awaited = true, .received = progress->received, .is_complete = progress->is_complete};
+}
+
+bool GrainFeed::AwaitsRemainders() {
+  if (run_ == nullptr || !run_->spool->awaits()) return false;
+  if (system_.clock().Now() - heard_at_ < kRemainderSilenceMax) return true;
+  run_->spool->GiveUp();
+  return false;
 }
 
 StoredSubscription GrainFeed::Stored() const {
   StoredSubscription stored = stored_;
   if (stored.options.IsUnnamedReplay()) stored.handled = *handled_;
+  if (run_ != nullptr && type_->has_header) stored.interruptions = run_->spool->interruptions();
   return stored;
 }
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "quern/channel/internal/grain_subscriptions.h"
+#include "topic/remainder_sender.h"
 #include "topic/stored_subscription.h"
 
 namespace quern::topic {
@@ -26,9 +27,10 @@ struct SubscriberKind {
 
 class GrainFeed {
  public:
-  // `resumes` says that an earlier feed has run the subscription.
+  // `resumes` says that an earlier feed has run the subscription. `remainders` is what that feed
+  // has returned from remainders().
   GrainFeed(const SubscriberKind& kind, const std::string& key, StoredSubscription stored,
-            bool resumes);
+            bool resumes, std::vector<uint64_t> remainders);
   ~GrainFeed() { Close(); }
   GrainFeed(const GrainFeed&) = delete;
   GrainFeed& operator=(const GrainFeed&) = delete;
@@ -39,6 +41,17 @@ class GrainFeed {
   void Close();
   bool is_open() const { return is_open_; }
 
+  // Closes the feed, but keeps the messages of a plain one for the next feed.
+  // Returns their sender, or null if there is none.
+  std::unique_ptr<RemainderSender> Leave();
+  // Returns the ids of the Remainders that the next feed has to await, the oldest first. It is empty while
+  // this one is open.
+  const std::vector<uint64_t>& remainders() const { return remainders_; }
+  // Takes messages of a former feed. The feed must be open.
+  RemainderReceipt Accept(const RemainderPage& page);
+  // Returns true while it awaits such messages. It gives up on former feeds that are silent.
+  bool AwaitsRemainders();
+
   // Returns the subscription with its present position.
   StoredSubscription Stored() const;
 
@@ -48,6 +61,10 @@ class GrainFeed {
   const SubscriberType* type_ = nullptr;
   StoredSubscription stored_;
   const std::shared_ptr<std::atomic<uint64_t>> handled_;  // shared with the courier
+  std::vector<uint64_t> remainders_;
+  std::shared_ptr<PlainRun> run_;   // null unless a plain subscription is open
+  uint64_t hub_interruptions_ = 0;  // when it was opened
+  Time heard_at_;                   // of a former feed
   bool resumes_;
   bool is_open_ = false;
 };

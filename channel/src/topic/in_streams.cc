@@ -90,7 +90,7 @@ bool InStreams::Drain(Stream& stream, Deliver deliver) {
     const TopicEntry& entry = stream.held.front();
     if (!deliver({entry.topic(), entry.type(), entry.value(), entry.log_sequence(), entry.lost(),
                   stream.node, entry.origin(), entry.number(), entry.outbound(), entry.publisher(),
-                  entry.interrupted()})) {
+                  entry.interrupted(), internal::SignWithNumber(entry.sign())})) {
       break;
     }
     stream.held_bytes -= ReceivedCostOf(entry);

@@ -164,16 +164,16 @@ void LogReader::Repeat() {
 }
 
 bool LogReader::Deliver(const StoredRecord& stored, uint64_t ticket) {
-  const auto& [type, bytes, id, topic] = stored.record;
+  const auto& [type, bytes, id, topic, sign] = stored.record;
   return subscription_->Deliver(
-      {.topic = topic, .type = type, .value = bytes, .log_sequence = stored.sequence}, rewinds_,
-      ticket);
+      {.topic = topic, .type = type, .value = bytes, .log_sequence = stored.sequence, .sign = sign},
+      rewinds_, ticket);
 }
 
 void LogReader::Feed() {
   const Interest& interest = subscription_->interest();
   for (; !read_.empty(); read_.pop_front()) {
-    const auto& [type, bytes, id, topic] = read_.front().record;
+    const auto& [type, bytes, id, topic, sign] = read_.front().record;
     const uint64_t sequence = read_.front().sequence;
     if (type != interest.type) {
       ++subscription_->totals().other_type;

@@ -25,6 +25,7 @@ Entry EncodeEntry(const Publication& publication) {
   entry.set_outbound(publication.outbound);
   if (!publication.publisher.empty()) entry.set_publisher(std::string(publication.publisher));
   entry.set_interrupted(publication.interrupted);
+  entry.set_sign(publication.sign.value_or(0));
   return std::make_shared<const std::string>(packet.SerializeAsString());
 }
 

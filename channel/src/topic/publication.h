@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "quern/runtime/internal/sign.h"
+
 namespace quern::topic {
 
 // The fields are those of TopicEntry in topic.proto. The views are valid during a call.
@@ -24,6 +26,7 @@ struct Publication {
   bool outbound = false;
   std::string_view publisher{};
   bool interrupted = false;
+  internal::Sign sign{};
   bool stays = false;  // in this datacenter; it is not sent
 };
 

@@ -82,6 +82,14 @@ const Audience<Route>& Routes::Find(std::string_view topic, std::string_view typ
   return audience_;
 }
 
+OtherBridges Routes::FindBridges() const {
+  OtherBridges others;
+  for (const auto& [id, route] : routes_) {
+    if (route.exports && route.reachable()) (route.retires ? others.former : others.present) = true;
+  }
+  return others;
+}
+
 const Route* Routes::Blocker(const Audience<Route>& audience) {
   for (const Route* route : audience.listeners) {
     if (route->blocks()) return route;
@@ -90,9 +98,11 @@ const Route* Routes::Blocker(const Audience<Route>& audience) {
 }
 
 // Two members announce foreign interests while the role of the bridge moves, and only one gets the message.
+// A publisher must not return to an earlier one, where its messages would overtake those that wait.
 void Routes::Consider(Route& route, const Interest& foreign) {
-  const auto rank = [](const Route& one) {
-    return std::tuple(one.reachable(), one.live(), one.id);
+  const auto rank = [this](const Route& one) {
+    return std::tuple(one.reachable(), one.live(), !one.retires,
+                      one.retires && one.id == last_exporter_, one.id);
   };
   if (exporter_.route == nullptr || rank(route) > rank(*exporter_.route)) exporter_ = {&route};
   if (exporter_.route != &route || !route.live()) return;
@@ -124,7 +134,8 @@ size_t Routes::Push(const Audience<Route>& audience, const Publication& publicat
   return queued;
 }
 
-size_t Routes::Push(Route& route, const Publication& publication) {
+size_t Routes::PushToExporter(Route& route, const Publication& publication) {
+  last_exporter_ = route.id;
   Entry entry;
   return Queue(route, publication, &entry) ? 1 : 0;
 }
@@ -206,6 +217,9 @@ void Routes::SetInterests(Route& route, std::vector<Interest> interests) {
   if (interests == route.interests) return;
   for (const Interest& old : route.interests) index_.Remove(old.pattern, {&route, &old});
   route.interests = std::move(interests);
+  route.exports =
+      std::ranges::any_of(route.interests, [](const Interest& one) { return one.processes > 0; });
+  route.retires = std::ranges::binary_search(route.interests, RetirementMark());
   for (const Interest& added : route.interests) index_.Add(added.pattern, {&route, &added});
 }
 

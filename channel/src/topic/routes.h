@@ -17,6 +17,7 @@
 #include "quern/runtime/clock.h"
 #include "quern/runtime/random.h"
 #include "topic/audience.h"
+#include "topic/bridge_shift.h"
 #include "topic/interests.h"
 #include "topic/out_stream.h"
 #include "topic/packet_to.h"
@@ -36,6 +37,8 @@ struct Route {
   std::string node;
   gossip::MemberState state = gossip::MemberState::kAlive;
   std::vector<Interest> interests;
+  bool exports = false;  // some of them are foreign
+  bool retires = false;  // one is the RetirementMark()
   OutStream stream;
   Time quiet_since = kNever;  // since when it owes an answer, or has failed
   bool silent = false;
@@ -60,12 +63,13 @@ class Routes {
   const Audience<Route>& Find(std::string_view topic, std::string_view type);
   // Returns the exporter for the message of the last Find().
   const Exporter& exporter() const { return exporter_; }
+  OtherBridges FindBridges() const;
   // Returns a member of the audience for which a publisher has to wait, or null.
   static const Route* Blocker(const Audience<Route>& audience);
   // Queues a message or counts it as lost. Returns for how many members it was queued.
   size_t Push(const Audience<Route>& audience, const Publication& publication,
               const Route* except = nullptr);
-  size_t Push(Route& route, const Publication& publication);
+  size_t PushToExporter(Route& route, const Publication& publication);
   // Gives an interruption, or a notice without a topic, to all members.
   void NotifyAll(const Publication& notice);
 
@@ -100,6 +104,7 @@ class Routes {
   PatternIndex<Target> index_;
   Audience<Route> audience_;
   Exporter exporter_;
+  gossip::MemberId last_exporter_{};
   uint64_t version_ = 0;
   uint64_t lookups_ = 0;
   uint64_t dropped_ = 0;

@@ -11,6 +11,7 @@
 
 #include "quern/channel/topic_options.h"
 #include "quern/runtime/protocol.h"
+#include "topic/remainder.h"
 
 namespace quern::topic {
 
@@ -73,7 +74,7 @@ struct StoredSubscription {
   uint64_t run = 0;  // a random number of the System in which the grain has subscribed
   WallTime since{};
   uint64_t handled = 0;        // the last sequence of an unnamed replay
-  uint64_t interruptions = 0;  // how often a plain one was continued from this record
+  uint64_t interruptions = 0;  // that the former feeds of a plain one have counted
 
   bool operator==(const StoredSubscription&) const = default;
 };
@@ -92,8 +93,23 @@ struct CheckFeeds {
   static constexpr std::string_view kQuernName = "quern.topics.Check";
 };
 
-struct SubscriptionsApi
-    : Protocol<void(AddSubscription), bool(RemoveSubscription), void(CheckFeeds)> {
+// A part of a Remainder. It may be repeated, and one without messages only asks for the receipt.
+struct RemainderPage {
+  static constexpr std::string_view kQuernName = "quern.topics.Remainder";
+  std::string pattern;
+  std::string type;
+  uint64_t first = 0;  // the index of its first message
+  Remainder part;
+};
+struct RemainderReceipt {
+  bool is_awaited = false;
+  uint64_t received = 0;  // messages
+  bool is_complete = false;
+  uint64_t home_term = 0;  // of the activation
+};
+
+struct SubscriptionsApi : Protocol<void(AddSubscription), bool(RemoveSubscription),
+                                   void(CheckFeeds), RemainderReceipt(RemainderPage)> {
   static constexpr std::string_view kKind = "quern.topics";  // never used: each kind has its own
 };
 

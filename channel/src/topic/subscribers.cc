@@ -43,11 +43,7 @@ const Subscription* Subscribers::Blocker(const Audience<Listed>& audience) {
   for (Listed* listed : audience.listeners) {
     Subscription& subscription = *listed->subscription;
     if (subscription.when_full() != SlowSubscriber::kBlock) continue;
-    // The second look arms the wake, which would cost each message if the first one did.
-    if (subscription.inlet().Room(0) == 0 && subscription.inlet().Room(1) == 0 &&
-        !subscription.ended()) {
-      return &subscription;
-    }
+    if (subscription.IsFull() && !subscription.ended()) return &subscription;
   }
   return nullptr;
 }

@@ -35,6 +35,7 @@ Subscription::Subscription(Setup setup, channel::ReceiveHandle* handle)
       on_queue_(std::move(setup.on_queue)),
       logger_(setup.logger),
       totals_(std::move(setup.totals)),
+      spool_(std::move(setup.spool)),
       slots_(type_.message, 2) {
   const auto core = std::make_shared<channel::ChannelCore>(std::move(setup.identity), /*seed=*/0);
   const ReceiveOptions options{.buffer = setup.options.buffer,
@@ -42,10 +43,36 @@ Subscription::Subscription(Setup setup, channel::ReceiveHandle* handle)
   end_ = core->OpenReceiver(options, /*id=*/1).value();  // a new channel has room for it
   inlet_ = channel::MakeInlet(end_);
   *handle = channel::ReceiveHandle(end_);
+  if (spool_ != nullptr) spool_->Attach(this);
+}
+
+Subscription::~Subscription() {
+  if (spool_ != nullptr) spool_->Attach(nullptr);
+}
+
+void Subscription::Bind(std::function<void()> wake) {
+  if (spool_ != nullptr) wake_ = wake;
+  inlet_->Bind(std::move(wake));
+}
+
+// The second look arms the wake, which would cost each message if the first one did.
+bool Subscription::IsFull() {
+  if (spool_ != nullptr && spool_->holds_back()) return spool_->IsFull();
+  return inlet_->Room(0) == 0 && inlet_->Room(1) == 0;
+}
+
+bool Subscription::HasRoom() const {
+  const channel::Locked locked(*end_->core);
+  return end_->inbox.NetworkRoom() > 0;
 }
 
 bool Subscription::Deliver(const Publication& publication, uint64_t interruptions,
                            uint64_t ticket) {
+  if (spool_ == nullptr || publication.lost > 0) return Store(publication, interruptions, ticket);
+  return spool_->Offer(publication, interruptions);
+}
+
+bool Subscription::Store(const Publication& publication, uint64_t interruptions, uint64_t ticket) {
   if (holding_) return true;
   if (publication.lost > 0) {
     Lose(publication.lost);
@@ -57,7 +84,9 @@ bool Subscription::Deliver(const Publication& publication, uint64_t interruption
     return HoldOrLose(publication, ticket, fit);
   }
   void* const message = slots_.get();
-  if (const Status read = end_->core->identity().Decode(publication.value, message); !read.ok()) {
+  if (const Status read =
+          end_->core->identity().Decode(publication.value, publication.sign, message);
+      !read.ok()) {
     return HoldOrLose(publication, ticket, read);
   }
   if (TopicHeader* header = type_.header(message)) {
@@ -108,17 +137,18 @@ bool Subscription::HoldOrLose(const Publication& publication, uint64_t ticket, c
 
 // The id makes one letter of a message that is read again after a crash.
 StoredRecord Subscription::LetterOf(const StoredRecord& message, const Status& why) const {
-  const auto& [type, bytes, id, topic] = message.record;
+  const auto& [type, bytes, id, topic, sign] = message.record;
   durable::ParkedLetter letter{
       .source = absl::StrCat("subscription of ", name_, " to ", interest_.pattern),
       .receiver = name_,
       .type = type_.has_header ? MessageNameOf(type) : type};
   letter.route = RouteNameOf(letter.type, named_, name_);
   if (type_.has_header) {
-    Codec<TravellingMessage>::Encode({{.topic = topic, .sequence = message.sequence}, bytes},
+    Codec<TravellingMessage>::Encode({{.topic = topic, .sequence = message.sequence}, bytes, sign},
                                      &letter.bytes);
   } else {
     letter.bytes = bytes;
+    letter.sign = sign;
   }
   StoredRecord stored{.record = {.type = std::string(durable::kParkedType)},
                       .sequence = message.sequence,
@@ -204,6 +234,8 @@ TopicStats::Subscription Subscription::Stats() const {
                                  .capacity = end_->inbox.capacity(),
                                  .delivered = delivered_,
                                  .lost = *lost_};
+  // The stop must not count a buffer as dropped that is on its way to the next host.
+  if (spool_ != nullptr && spool_->holds_back()) return stats;
   const channel::Locked locked(*end_->core);
   stats.queued = end_->inbox.size();
   return stats;

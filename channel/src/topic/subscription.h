@@ -1,7 +1,8 @@
 // A Subscription is the hub's side of a Subscriber: it fills the receive buffer of a channel that has
 // no senders, and counts what does not arrive there.
 //
-// One thread at a time, except for Stats() and End(), which are thread-safe. Nothing waits.
+// One thread at a time, except for Stats() and End(), which are thread-safe. If it has a Spool, the lock of
+// that orders the calls of Store(). Nothing waits.
 
 #ifndef QUERN_CHANNEL_SRC_TOPIC_SUBSCRIPTION_H_
 #define QUERN_CHANNEL_SRC_TOPIC_SUBSCRIPTION_H_
@@ -24,6 +25,7 @@
 #include "quern/runtime/logger.h"
 #include "topic/interests.h"
 #include "topic/publication.h"
+#include "topic/spool.h"
 
 namespace quern::topic {
 
@@ -56,10 +58,14 @@ class Subscription {
     std::shared_ptr<Totals> totals;
     Logger& logger;  // not used after the hub has stopped
     std::function<void(std::string_view, std::string_view)> on_queue{};  // as in HubHooks
+    std::shared_ptr<Spool> spool{};  // shared with the feed of a stored subscription
   };
 
   // Writes the subscriber's handle to `handle`.
   Subscription(Setup setup, channel::ReceiveHandle* handle);
+  ~Subscription();
+  Subscription(const Subscription&) = delete;
+  Subscription& operator=(const Subscription&) = delete;
 
   const Interest& interest() const { return interest_; }
   SlowSubscriber when_full() const { return when_full_; }
@@ -67,6 +73,11 @@ class Subscription {
 
   // Returns the buffer's side for the network: its room, its wake, its tickets and its state.
   channel::Inlet& inlet() { return *inlet_; }
+  // Sets the function by which the inlet and Wake() announce room or a close.
+  void Bind(std::function<void()> wake);
+  void Wake() const { wake_(); }
+  // Returns true if a further message would have to wait. A wake follows when that has changed.
+  bool IsFull();
 
   // Puts a message into the buffer, or applies the policy, or counts a notice. With SlowSubscriber::kBlock,
   // a full buffer loses the message. Returns true if the message is in the buffer, or is held.
@@ -74,7 +85,13 @@ class Subscription {
   // A message with a ticket that only a newer program can decode is held, and so is each later one:
   // its ticket is never confirmed, so the saved position stays in front of it.
   bool Deliver(const Publication& publication, uint64_t interruptions, uint64_t ticket = 0);
+  // Acts as Deliver() behind the Spool.
+  bool Store(const Publication& publication, uint64_t interruptions, uint64_t ticket = 0);
+  bool HasRoom() const;
   void Lose(uint64_t count);
+  // Adds losses that another hub has counted.
+  void InheritLosses(uint64_t count) { *lost_ += count; }
+  uint64_t lost() const { return *lost_; }
   // Returns a thread-safe function that does Lose(1), and may outlive this object. Its owner
   // repeats or reports the messages that fail.
   std::function<void()> LossCounter();
@@ -119,7 +136,9 @@ class Subscription {
   const std::shared_ptr<Totals> totals_;  // a reader of the log may outlive its hub
   std::shared_ptr<channel::ReceiveEnd> end_;
   std::shared_ptr<channel::Inlet> inlet_;
-  const channel::ValueMemory slots_;  // for the new message, and for one that is dropped
+  const std::shared_ptr<Spool> spool_;  // may be null
+  std::function<void()> wake_;          // set only with a spool
+  const channel::ValueMemory slots_;    // for the new message, and for one that is dropped
   std::atomic<uint64_t> delivered_{0};
   // It is shared with the results of LossCounter().
   const std::shared_ptr<std::atomic<uint64_t>> lost_ = std::make_shared<std::atomic<uint64_t>>(0);

@@ -2,9 +2,12 @@
 
 #include <chrono>
 
+#include "quern/channel/internal/subscription_moves.h"
+#include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/system.h"
+#include "topic/subscription.h"
 
 namespace quern::topic {
 namespace {
@@ -29,25 +32,46 @@ Status SubscriptionGrain::OnActivate() {
   }
   if (Status kept = KeepRunning(); !kept.ok()) return kept;
   for (const StoredSubscription& stored : record_->subscriptions) {
+    std::vector<uint64_t> remainders;
+    for (const auto& [pattern, type, id] : record_->remainders) {
+      if (pattern == stored.pattern && type == stored.type) remainders.push_back(id);
+    }
     feeds_[{stored.pattern, stored.type}] =
-        std::make_unique<GrainFeed>(kind_, key(), stored, /*resumes=*/true);
+        std::make_unique<GrainFeed>(kind_, key(), stored, /*resumes=*/true, std::move(remainders));
   }
   return On(CheckFeeds{});
 }
 
 void SubscriptionGrain::OnDeactivate(const Status& /*why*/) {
-  for (const auto& [name, feed] : feeds_) feed->Close();
-  SaveChanges().IgnoreError();  // after a failure, the latest messages come again
+  System& system = *kind_.system;
+  const bool has_successor =
+      !internal::IsStopping(system) && !system.Service<SubscriptionMoves>().IsLastHost(id().kind);
+  std::vector<std::unique_ptr<RemainderSender>> senders;
+  for (const auto& [name, feed] : feeds_) {
+    if (has_successor) senders.push_back(feed->Leave());
+    feed->Close();
+  }
+  // After a failure, the latest durable messages come again, and no feed awaits the plain ones.
+  if (!SaveChanges().ok()) return;
+  for (auto& sender : senders) Start(std::move(sender));
 }
 
 Status SubscriptionGrain::On(const AddSubscription& add) {
   const std::pair name(add.subscription.pattern, add.subscription.type);
+  StoredSubscription next = add.subscription;
+  std::vector<uint64_t> remainders;
   if (const auto former = feeds_.find(name); former != feeds_.end()) {
     if (!Replaces(add.subscription, former->second->Stored())) return former->second->Open();
+    if (!IsDurable(next.options.Unpack())) {
+      Start(former->second->Leave());
+      remainders = former->second->remainders();
+      next.interruptions = former->second->Stored().interruptions;
+    }
     former->second->Close();
   }
   CheckLater();  // this also continues the former feed if the new one is refused
-  auto feed = std::make_unique<GrainFeed>(kind_, key(), add.subscription, /*resumes=*/false);
+  auto feed = std::make_unique<GrainFeed>(kind_, key(), std::move(next), /*resumes=*/false,
+                                          std::move(remainders));
   Status ready = feed->Open(/*replaces=*/feeds_.contains(name));
   if (ready.ok() && feeds_.empty()) ready = KeepRunning();
   if (!ready.ok()) return ready;
@@ -74,9 +98,25 @@ Status SubscriptionGrain::On(const CheckFeeds&) {
           LogLevel::kWarn, "the subscription of a grain has not started, and is tried again",
           {{"grain", GrainId(kind_.kind, key())}, {"pattern", name.first}, {"why", opened}});
     }
-    if (!opened.ok() || feed->Stored().options.IsUnnamedReplay()) CheckLater();
+    if (!opened.ok() || feed->AwaitsRemainders() || feed->Stored().options.IsUnnamedReplay())
+      CheckLater();
   }
   return SaveChanges();
+}
+
+StatusOr<RemainderReceipt> SubscriptionGrain::On(const RemainderPage& page) {
+  const auto found = feeds_.find({page.pattern, page.type});
+  if (found == feeds_.end()) return RemainderReceipt();
+  if (!found->second->is_open()) {
+    return absl::UnavailableError("the subscription to " + page.pattern + " has not started");
+  }
+  RemainderReceipt receipt = found->second->Accept(page);
+  receipt.home_term = epoch().home_term;
+  return receipt;
+}
+
+void SubscriptionGrain::Start(std::unique_ptr<RemainderSender> sender) const {
+  if (sender != nullptr) RemainderSender::Start(std::move(sender), Self(), epoch().home_term);
 }
 
 // Even a node that has relocation disabled keeps it, because it is not given as new.
@@ -89,8 +129,15 @@ Status SubscriptionGrain::KeepRunning() {
 
 Status SubscriptionGrain::SaveChanges() {
   std::vector<StoredSubscription> present;
-  for (const auto& [name, feed] : feeds_) present.push_back(feed->Stored());
-  if (present == record_->subscriptions) return absl::OkStatus();
+  std::vector<AwaitedRemainder> remainders;
+  for (const auto& [name, feed] : feeds_) {
+    present.push_back(feed->Stored());
+    for (const uint64_t id : feed->remainders())
+      remainders.push_back({name.first, name.second, id});
+  }
+  if (present == record_->subscriptions && remainders == record_->remainders)
+    return absl::OkStatus();
+  record_->remainders = std::move(remainders);
   record_->subscriptions = std::move(present);
   return feeds_.empty() ? record_.Clear() : record_.Save();
 }

@@ -5,6 +5,7 @@
 #ifndef QUERN_CHANNEL_SRC_TOPIC_SUBSCRIPTION_GRAIN_H_
 #define QUERN_CHANNEL_SRC_TOPIC_SUBSCRIPTION_GRAIN_H_
 
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
@@ -17,8 +18,18 @@
 
 namespace quern::topic {
 
+struct AwaitedRemainder {
+  std::string pattern;
+  std::string type;
+  uint64_t id = 0;
+
+  bool operator==(const AwaitedRemainder&) const = default;
+};
+
 struct SubscriptionRecord {
   std::vector<StoredSubscription> subscriptions;
+  // The oldest comes first. An earlier version may refuse to save an unknown field within `subscriptions`.
+  std::vector<AwaitedRemainder> remainders{};
 };
 
 class SubscriptionGrain final : public Grain<SubscriptionsApi> {
@@ -32,9 +43,12 @@ class SubscriptionGrain final : public Grain<SubscriptionsApi> {
   StatusOr<bool> On(const RemoveSubscription& remove);
   // Opens the feeds that do not run, and saves the positions.
   Status On(const CheckFeeds&);
+  //   UNAVAILABLE  The feed has not started yet.
+  StatusOr<RemainderReceipt> On(const RemainderPage& page);
 
  private:
   Status KeepRunning();
+  void Start(std::unique_ptr<RemainderSender> sender) const;
   // Makes the record match the feeds.
   Status SaveChanges();
   void CheckLater();

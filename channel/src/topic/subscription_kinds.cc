@@ -21,7 +21,7 @@ static_assert(kSubscriptionsPrefix.starts_with(internal::kNamedKindPrefix));
 constinit std::atomic<const KnownSubscriber*> first_known_subscriber{nullptr};
 
 // A subscription begins beside its grain, so it works at once for the publishers of that node. It does
-// not move to a node that joins, because each move interrupts it.
+// not move to a node that joins, because each move delays its messages.
 GrainOptions OptionsOfSubscriptions(const std::string& kind, const GrainOptions& subscribers) {
   return {.kind = internal::DerivedKind(kSubscriptionsPrefix, kind),
           .state_timeout = subscribers.state_timeout,

@@ -101,6 +101,7 @@ struct DurableRedelivery {
                                  .receiver = target,
                                  .type = type};
     if (!failed.courier->Encode(&letter.bytes)) return false;
+    letter.sign = internal::SignBeside(sign, letter.bytes);
     const auto park = [&](const durable::Route::Done& done) {
       system->Service<durable::Parking>().Park(std::move(letter), static_cast<int>(failed.tries),
                                                failed.error, done);
@@ -125,20 +126,23 @@ struct DurableRedelivery {
   std::string type;          // as the target gets it
   durable::RoutePtr route;   // null unless the subscription parks
   FailureNote note_failure;  // null unless it also continues in a later run
+  internal::Sign sign;       // of `type`
   bool is_noted = false;
   Time first_try = kNever;  // the first failure of the present message that has used a try
 };
 
 // Returns the route of a subscription. One without a name is known by its target.
 template <typename MakeCourier>
-durable::Route SubscriptionRoute(System& system, const std::string& type, const std::string& name,
-                                 const std::string& target, const MakeCourier& make_courier) {
+durable::Route SubscriptionRoute(System& system, const std::string& type, internal::Sign sign,
+                                 const std::string& name, const std::string& target,
+                                 const MakeCourier& make_courier) {
   return {topic::RouteNameOf(type, !name.empty(), name.empty() ? target : name),
-          [&system, make_courier](const durable::ParkedLetter& letter, Duration timeout,
-                                  const durable::Route::Done& done) {
+          [&system, sign, make_courier](const durable::ParkedLetter& letter, Duration timeout,
+                                        const durable::Route::Done& done) {
             const std::unique_ptr<channel::Courier> courier = make_courier({});
-            Status read;
-            internal::DecodeFor(system, [&] { read = courier->Decode(letter.bytes); });
+            Status read = internal::CheckSign(letter.sign, sign, letter.bytes);
+            if (read.ok())
+              internal::DecodeFor(system, [&] { read = courier->Decode(letter.bytes); });
             done(read.ok() ? courier->Deliver({.timeout = timeout}) : read);
           }};
 }
@@ -165,6 +169,12 @@ class SystemTopics::Listeners {
   void Fill(const Key& key, Feed feed) {
     const absl::MutexLock lock(&mutex_);
     if (const auto found = feeds_.find(key); found != feeds_.end()) found->second = std::move(feed);
+  }
+
+  Feed Withdraw(const Key& key) {
+    const absl::MutexLock lock(&mutex_);
+    auto entry = feeds_.extract(key);
+    return entry.empty() ? Feed() : std::move(entry.mapped()).value_or(Feed());
   }
 
   bool Remove(const Key& key) {
@@ -224,18 +234,21 @@ Status SystemTopics::Remove(std::string_view pattern, const std::string& type,
 Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& type,
                             const Target& target, const SubscriptionOptions& options,
                             const std::string& delivered_type, const MakeCourier& make_courier,
-                            bool resumes) {
+                            bool resumes, std::shared_ptr<topic::Spool> spool) {
   if (!target) return durable::Explain(absl::NotFoundError("the Ref is empty"), "topic", pattern);
   const Key key(Ref<NoApi>::FromCell(target), pattern, type.message.wire_name());
   if (!listeners_->Reserve(key)) return absl::OkStatus();
   std::function<void()> count_loss;
-  auto handle = Open(pattern, type, options, target->Path(), &count_loss, resumes);
+  auto handle =
+      Open(pattern, type, options, target->Path(), &count_loss, resumes, std::move(spool));
   channel::Redelivery redelivery;
   if (handle.ok() && topic::IsDurable(options)) {
+    // The bytes of a TopicMessage have the sign within them.
+    const internal::Sign sign = type.has_header ? std::nullopt : type.message.sign;
     durable::RoutePtr route;
     if (options.park_after != Duration::max()) {
-      route = system_.Service<durable::Parking>().Offer(
-          SubscriptionRoute(system_, delivered_type, options.name, target->Path(), make_courier));
+      route = system_.Service<durable::Parking>().Offer(SubscriptionRoute(
+          system_, delivered_type, sign, options.name, target->Path(), make_courier));
     }
     FailureNote note;
     if (route != nullptr && options.park_after > Duration::zero() &&
@@ -244,9 +257,9 @@ Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& ty
         return NoteFailure(subscriber, sequence);
       };
     }
-    redelivery = DurableRedelivery{&system_,      std::string(pattern), target->Path(), count_loss,
-                                   options.tries, options.park_after,   delivered_type, route,
-                                   note};
+    redelivery = DurableRedelivery{
+        &system_,           std::string(pattern), target->Path(), count_loss, options.tries,
+        options.park_after, delivered_type,       route,          note,       sign};
   }
   StatusOr<Feed> feed =
       handle.ok() ? Feed::Start(make_courier(*std::move(handle)), target, std::move(redelivery))
@@ -264,6 +277,11 @@ Status SystemTopics::Forget(std::string_view pattern, const std::string& type,
   if (listeners_->Remove(Key(Ref<NoApi>::FromCell(target), pattern, type))) return absl::OkStatus();
   return durable::Explain(absl::NotFoundError("the target does not subscribe to it in this System"),
                           "topic", pattern);
+}
+
+Feed SystemTopics::Withdraw(std::string_view pattern, const std::string& type,
+                            const Target& target) {
+  return listeners_->Withdraw(Key(Ref<NoApi>::FromCell(target), pattern, type));
 }
 
 void SystemTopics::Stop() {

@@ -44,10 +44,11 @@ StatusOr<DurableWrite> TopicLog::Append(const Publication& publication,
   const StatusOr<Duration> timeout = guard_->Enter(options.timeout);
   if (!timeout.ok()) return timeout.status();
   auto written = tasks_.Call<StatusOr<DurableWrite>>([&](DurableStore& store, auto done) {
-    store.Append(log_,
-                 {std::string(publication.type), std::string(publication.value),
-                  IdInLog(publication, options.id), std::string(publication.topic)},
-                 *timeout, std::move(done));
+    store.Append(
+        log_,
+        {std::string(publication.type), std::string(publication.value),
+         IdInLog(publication, options.id), std::string(publication.topic), publication.sign},
+        *timeout, std::move(done));
   });
   guard_->Leave(written);
   return written;

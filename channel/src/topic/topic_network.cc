@@ -9,6 +9,7 @@ namespace quern::topic {
 
 void TopicNetwork::OnStart(gossip::ExtensionPort& port) {
   port_ = &port;
+  broker_->ChooseOrigin(port.random());
   for (const gossip::Member* peer : port.LivePeers()) {
     broker_->OnMember(attachment_, *peer, port.random());
   }

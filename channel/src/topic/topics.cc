@@ -29,13 +29,13 @@ Status CheckTypeName(std::string_view topic, std::string_view type) {
 StatusOr<Published> PublishAfterSaves(const std::shared_ptr<topic::Broker>& broker,
                                       const topic::Publication& publication) {
   if (Status valid = broker->Check(publication); !valid.ok()) return valid;
-  channel::RunAfterSaves([broker, name = std::string(publication.topic),
-                          type = std::string(publication.type),
-                          value = std::string(publication.value), stays = publication.stays] {
-    topic::Publication held{.topic = name, .type = type, .value = value};
-    held.stays = stays;
-    broker->Publish(held, Duration::zero(), /*always=*/true).IgnoreError();
-  });
+  channel::RunAfterSaves(
+      [broker, name = std::string(publication.topic), type = std::string(publication.type),
+       value = std::string(publication.value), sign = publication.sign, stays = publication.stays] {
+        topic::Publication held{.topic = name, .type = type, .value = value, .sign = sign};
+        held.stays = stays;
+        broker->Publish(held, Duration::zero(), /*always=*/true).IgnoreError();
+      });
   return Published();
 }
 
@@ -118,6 +118,8 @@ std::unique_ptr<internal::TopicBridge> Topics::OpenBridge(internal::BridgeHost h
   return std::make_unique<topic::BridgeNetwork>(state_->broker, std::move(host));
 }
 
+Duration Topics::ExportWait() const { return state_->broker->ExportWait(); }
+
 void Topics::SetNameClaims(topic::ClaimName claim) {
   const absl::MutexLock lock(&state_->mutex);
   state_->claim_name = std::move(claim);
@@ -155,11 +157,13 @@ Status Topics::SetDurableStore(std::shared_ptr<DurableStore> store, LogSpec log)
 }
 
 StatusOr<Published> Topics::PublishBytes(std::string_view topic, std::string_view type,
-                                         std::string_view bytes, const PublishOptions& options) {
+                                         std::string_view bytes, internal::Sign sign,
+                                         const PublishOptions& options) {
   if (Status valid = ValidateTopic(topic); !valid.ok()) return valid;
   if (Status valid = CheckTypeName(topic, type); !valid.ok()) return valid;
   topic::Broker& broker = *state_->broker;
   topic::Publication publication{.topic = topic, .type = type, .value = bytes};
+  publication.sign = internal::SignBeside(sign, bytes);
   publication.stays = options.this_datacenter_only;
   if (!options.durable && options.id.empty() && channel::SavesAwaitReply()) {
     return PublishAfterSaves(state_->broker, publication);
@@ -188,7 +192,8 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
                                               const topic::TopicType& type,
                                               const SubscriptionOptions& options,
                                               std::string listener,
-                                              std::function<void()>* count_loss, bool resumes) {
+                                              std::function<void()>* count_loss, bool resumes,
+                                              std::shared_ptr<topic::Spool> spool) {
   if (Status valid = ValidateTopicPattern(pattern); !valid.ok()) return valid;
   if (Status valid = CheckTypeName(pattern, type.message.wire_name()); !valid.ok()) return valid;
   if (options.buffer == 0 || options.buffer > kChannelBufferMax || options.buffer_bytes == 0) {
@@ -212,7 +217,8 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
                                  std::move(listener),
                                  state_->broker->totals(),
                                  state_->logger,
-                                 state_->hooks.on_queue},
+                                 state_->hooks.on_queue,
+                                 std::move(spool)},
       &handle);
   if (count_loss != nullptr) *count_loss = subscription->LossCounter();
   Status added;

@@ -17,6 +17,7 @@ ReceivingFlow::ReceivingFlow(const Parts& parts, const MemberId& from, const v1:
       token_(parts.context.random.Next() | 1),
       acknowledged_(frame.open().acknowledged()),
       deduplicated_(frame.open().deduplicated()),
+      sign_(internal::SignWithNumber(frame.open().sign())),
       account_{.credit = {}, .demand = Read(frame.open().demand()), .used_at = now} {}
 
 bool ReceivingFlow::IsWellFormed(const v1::Data& data) {
@@ -88,7 +89,8 @@ void ReceivingFlow::Deliver(const v1::Data& data, std::string_view payload, Time
     if (seen == parts_.seen.end()) {
       batch_.push_back({bytes,
                         {sender_, data.sequences(i), data.redelivered(i)},
-                        acknowledged_ ? ++parts_.tickets.last : 0});
+                        acknowledged_ ? ++parts_.tickets.last : 0,
+                        sign_});
       continue;
     }
     const uint64_t ticket = seen->second;  // it is done when the first copy has been handled

@@ -79,6 +79,7 @@ class ReceivingFlow {
   const uint64_t token_;
   const bool acknowledged_;
   const bool deduplicated_;
+  const internal::Sign sign_;
   CreditAccount account_;
   bool ended_ = false;
   std::optional<CloseReason> reason_;

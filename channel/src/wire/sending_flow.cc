@@ -299,6 +299,7 @@ void SendingFlow::Probe(const Demand& shared, Time now) {
     v1::Open& open = *frame.mutable_open();
     open.set_channel(parts_.outlet.name());
     open.set_type(parts_.outlet.type_name());
+    open.set_sign(parts_.outlet.sign().value_or(0));
     open.set_acknowledged(mode != DeliveryMode::kAtMostOnce);
     open.set_deduplicated(mode == DeliveryMode::kEffectivelyOnce);
     announced_ = DemandWith(shared);

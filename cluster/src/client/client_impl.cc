@@ -6,6 +6,7 @@
 #include "client/not_activated.h"
 #include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
+#include "quern/cluster/internal/locations_max.h"
 #include "quern/cluster/locate_request.h"
 #include "quern/cluster/network_host.h"
 #include "quern/cluster/option_text.h"
@@ -141,8 +142,10 @@ Status ClientImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   context_.network = std::move(network);
   context_.port.SetProcessAddress(ActorAddress{{"", context_.process_id}, ""}.ToString());
   Locator& locator = *this;
-  caller_ = std::make_unique<GrainCaller>(GrainCaller::Options{}, locator, *context_.network,
-                                          /*local=*/nullptr, *context_.io, *client_options_.clock);
+  caller_ = std::make_unique<GrainCaller>(
+      GrainCaller::Options{.locations_max = internal::LocationsMaxOf(system_)}, locator,
+      *context_.network,
+      /*local=*/nullptr, *context_.io, *client_options_.clock);
   receiver_ = std::make_unique<InboundMessages>(context_, *caller_, static_cast<Locator&>(*this));
   actors_ = std::make_unique<RemoteActors>(context_);
   foreign_ = std::make_unique<ForeignSessions>(context_);

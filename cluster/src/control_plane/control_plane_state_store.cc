@@ -22,6 +22,12 @@ Finding FindingFor(const ControlPlaneStateStoreOptions& options) {
   return asks ? options.guard->finding() : Finding::kIntact;
 }
 
+// Returns true if a record that exists may be claimed without an audit.
+bool IsTrusted(const ControlPlaneStateStoreOptions& options) {
+  if (options.guard == nullptr || options.replaces_lost_records) return true;
+  return options.guard->finding() == Finding::kIntact && !options.guard->AwaitsWitnesses();
+}
+
 // Claims the state for an epoch: reads the record and rewrites it under that epoch until that
 // succeeds. All attempts use the same nonce, so the claim is ours whichever of them is applied.
 //
@@ -63,7 +69,7 @@ class ClaimOperation : public StateOperation {
 
   // An audit also notices that another node has accepted the loss.
   void ReadIfIntact() {
-    if (FindingFor(core_->options) == Finding::kIntact) return Read();
+    if (IsTrusted(core_->options)) return Read();
     AskGuard(Left(), [this](const Status& verdict) { verdict.ok() ? Read() : Refuse(verdict); });
   }
 
@@ -99,8 +105,7 @@ class ClaimOperation : public StateOperation {
       refused_ = tried_at_ != 0;                       // or the record was retired since
       return Later([this] { Read(); });
     }
-    if (record.exists() && FindingFor(core_->options) == Finding::kIntact)
-      return OfferClaim(record);
+    if (record.exists() && IsTrusted(core_->options)) return OfferClaim(record);
     // A store that loses a grain's first save may show the empty record of the claim before it.
     AskGuard(Left(), [this, record](const Status& verdict) { OnVerdict(record, verdict); });
   }
@@ -136,7 +141,7 @@ class ClaimOperation : public StateOperation {
   void Granted(const GrainStateRecord& record) {
     core_->Remember(id_, record);
     ClaimedState state{{id_, epoch_, record.revision()}, record.exists(), record.snapshot()};
-    if (FindingFor(core_->options) == Finding::kIntact) return End(std::move(state));
+    if (IsTrusted(core_->options)) return End(std::move(state));
     AskGuard(Left(),
              [this, state](const Status& verdict) { verdict.ok() ? End(state) : Refuse(verdict); });
   }
@@ -177,10 +182,11 @@ class WriteOperation : public StateOperation {
   // An audit also notices that another node has accepted the loss.
   void Start() {
     if (FindingFor(core_->options) == Finding::kIntact) return Begin();
-    AskGuard(Left(), [this](const Status& verdict) {
+    const auto judged = [this](const Status& verdict) {
       if (verdict.ok()) return Begin();
       Fail(quern::internal::Reworded(verdict, Tried() + ": " + std::string(verdict.message())));
-    });
+    };
+    AskGuard(Left(), judged, &StoreGuard::VerifyForSave);
   }
 
  private:
@@ -253,9 +259,10 @@ class WriteOperation : public StateOperation {
       lost_ = true;
       WriteAt(0, has_offer_ ? offered_ : GrainStateRecord());
     };
-    AskGuard(Left() / 2, [this, put_back](const Status& verdict) {
+    const auto judged = [this, put_back](const Status& verdict) {
       absl::IsDataLoss(verdict) ? put_back(false) : AskCensus(claimed_, put_back);
-    });
+    };
+    AskGuard(Left() / 2, judged, &StoreGuard::VerifyForSave);
   }
 
   void ReportVanished() const {
@@ -415,7 +422,7 @@ void ControlPlaneStateStore::SaveAll(std::vector<StateWrite> writes, Duration ti
   };
   const auto save = std::make_shared<JointSave>(core_, std::move(writes), timeout, noted);
   if (FindingFor(core_->options) == Finding::kIntact) return save->Start();
-  core_->options.guard->Verify(timeout, [save, noted](const Status& verdict) {
+  core_->options.guard->VerifyForSave(timeout, [save, noted](const Status& verdict) {
     verdict.ok() ? save->Start() : noted(verdict);
   });
 }

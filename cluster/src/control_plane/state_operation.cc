@@ -95,9 +95,10 @@ void StateOperation::Later(std::function<void()> step) {
   });
 }
 
-void StateOperation::AskGuard(Duration timeout, std::function<void(const Status&)> then) {
+void StateOperation::AskGuard(Duration timeout, std::function<void(const Status&)> then,
+                              Question question) {
   if (core_->options.guard == nullptr) return then(absl::OkStatus());
-  core_->options.guard->Verify(
+  (*core_->options.guard.*question)(
       timeout, [self = shared_from_this(), then = std::move(then)](const Status& verdict) {
         if (self->core_->closed || absl::IsCancelled(verdict)) return self->Fail(self->Closed());
         then(verdict);
@@ -143,6 +144,8 @@ void StateOperation::Read() {
 
 void StateOperation::TookRead(StatusOr<Record> record) {
   if (core_->closed || absl::IsCancelled(record.status())) return Fail(Closed());
+  if (absl::IsDataLoss(record.status()) && core_->options.guard != nullptr)
+    core_->options.guard->NoteDamaged(id_.ToString(), key_);
   if (absl::IsDataLoss(record.status()) && !in_doubt_)
     return Fail(absl::DataLossError(Tried() + ": " + std::string(record.status().message())));
   if (!record.ok() && !absl::IsNotFound(record.status())) {

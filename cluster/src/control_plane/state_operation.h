@@ -132,7 +132,9 @@ class StateOperation : public std::enable_shared_from_this<StateOperation> {
   virtual void OnOffered(const CasResult& result) = 0;
 
   // Runs `then` with the verdict of the guard on a record that is missing; OK if there is no guard.
-  void AskGuard(Duration timeout, std::function<void(const Status&)> then);
+  using Question = void (StoreGuard::*)(Duration, StoreGuard::Done);
+  void AskGuard(Duration timeout, std::function<void(const Status&)> then,
+                Question question = &StoreGuard::Verify);
 
   // Runs `then` with true if a record that was at `revision` has been retired, as far as the census
   // shows. False means that the store has lost it.

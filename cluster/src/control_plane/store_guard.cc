@@ -16,24 +16,31 @@
 #include "quern/cluster/internal/interruptions.h"
 #include "quern/cluster/internal/store_loss_texts.h"
 #include "quern/support/backoff.h"
+#include "roll_call.h"
 
 namespace quern::cluster {
 namespace {
 
 using internal::CensusAudit;
 
-// After an interruption, the other processes get this long to reach the store and to note what they know. They dial
-// at least once per second.
+// After an interruption, saves wait this long for the evidence of other processes, which dial at least once per second.
+// Claims also wait for the roll call, in which older nodes take no part.
 constexpr Duration kHoldAfterInterruption = 6 * kCensusLag;
 
 // Decides when to audit, and answers the calls that wait for an audit.
 class AuditingGuard final : public StoreGuard, public internal::Interruptions::Observer {
  public:
   AuditingGuard(ControlPlane& plane, Executor& executor, StoreGuardOptions options)
-      : options_(std::move(options)),
+      : plane_(plane),
+        options_(std::move(options)),
         executor_(std::make_shared<support::ScopedExecutor>(executor)),
         audit_(plane, executor_, options_, [this] { OnSignOfLoss(); }) {
-    executor_->Post([this] { AuditWithin(Duration::zero()); });
+    if (options_.witness && internal::Interruptions::Of(plane) != nullptr)
+      roll_.emplace(plane, executor_, options_, [this] { OnRollChanged(); });
+    executor_->Post([this] {
+      AuditWithin(Duration::zero());
+      if (roll_) roll_->Start();
+    });
   }
   ~AuditingGuard() override { executor_->Stop(); }
 
@@ -44,12 +51,17 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
       executor_->Stop();
       waiters.swap(waiters_);
     }
+    if (roll_) roll_->Stop();
     for (const auto& [id, waiter] : waiters) waiter.done(Stopped());
   }
 
   void Verify(Duration timeout, Done done) override {
     Wait(Wish::kVerify, timeout, StatusOnly(std::move(done)));
   }
+  void VerifyForSave(Duration timeout, Done done) override {
+    Wait(Wish::kVerifyForSave, timeout, StatusOnly(std::move(done)));
+  }
+  bool AwaitsWitnesses() const override { return IsRollOpen() && options_.witness->may_serve(); }
   void AcceptLoss(Duration timeout, Accepted done) override {
     Wait(Wish::kAcceptLoss, timeout, std::move(done));
   }
@@ -65,6 +77,12 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
       const bool has_saved = audit_.has_unstored_revision() && !failing_since_;
       if (!has_created_ && !is_behind_ && !has_saved) return done(absl::OkStatus());
       Wait(Wish::kFlush, timeout, StatusOnly(done));
+    });
+  }
+  void Leave(Duration timeout, Done done) override {
+    Flush(timeout, [this, done = std::move(done)](const Status& flushed) {
+      if (!roll_ || failing_since_ || executor_->stopped()) return done(flushed);
+      roll_->Leave([done, flushed] { done(flushed); });
     });
   }
 
@@ -100,17 +118,21 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
     });
   }
 
+  void NoteDamaged(const std::string& grain, const std::string& key) override {
+    const absl::MutexLock lock(&mutex_);
+    health_.damage = grain;
+    if (std::exchange(damaged_key_, key).empty()) ReadDamagedLater();
+  }
+
   // A check that is under way keeps its own pace, because each of its failures may be an interruption.
   void OnInterruption() override {
+    if (roll_) roll_->OnInterruption();
     const absl::MutexLock lock(&mutex_);
     if (finding() == Finding::kIntact) set_finding(Finding::kNone);
     if (interruptions_++ == checked_) executor_->Post([this] { AuditWithin(Duration::zero()); });
   }
 
-  bool IsChecking() const override {
-    const absl::MutexLock lock(&mutex_);
-    return interruptions_ != checked_ && !executor_->stopped();
-  }
+  bool IsChecking() const override { return !executor_->stopped() && (IsHeld() || IsRollOpen()); }
 
   const std::string& name() const override { return options_.name; }
   StoreHealth health() const override {
@@ -119,7 +141,14 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
   }
 
  private:
-  enum class Wish : uint8_t { kVerify, kFlush, kAcceptById, kAcceptLoss, kAcceptRestore };
+  enum class Wish : uint8_t {
+    kVerifyForSave,
+    kVerify,
+    kFlush,
+    kAcceptById,
+    kAcceptLoss,
+    kAcceptRestore
+  };
 
   struct Waiter {
     Wish wish = Wish::kVerify;
@@ -140,6 +169,35 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
     return [done = std::move(done)](const StatusOr<std::string>& end) { done(end.status()); };
   }
   static Status Stopped() { return absl::CancelledError("the store was closed"); }
+
+  bool IsHeld() const {
+    const absl::MutexLock lock(&mutex_);
+    return interruptions_ != checked_;
+  }
+  bool IsRollOpen() const { return roll_ && roll_->is_open(); }
+
+  // An audit for the roll call need not wait for the end of a hold's pause.
+  void OnRollChanged() {
+    if (roll_->WantsAudit() && !failing_since_) AuditWithin(Duration::zero());
+    if (!AwaitsWitnesses() || !absl::IsResourceExhausted(roll_->obstacle())) return;
+    const auto verifies = [](Wish wish) { return wish == Wish::kVerify; };
+    for (const Waiter& waiter : TakeWaiters(UINT64_MAX, verifies)) Fail(waiter);
+  }
+
+  void ReadDamagedLater() {
+    executor_->PostAfter(options_.audit_every, [this] {
+      absl::ReleasableMutexLock lock(&mutex_);
+      const std::string key = damaged_key_;
+      lock.Release();
+      plane_.Get(Table::kState, key, kStoreAttemptMax,
+                 executor_->Wrap<StatusOr<Record>>([this, key](const StatusOr<Record>& read) {
+                   const absl::MutexLock again(&mutex_);
+                   const bool is_over = read.ok() || absl::IsNotFound(read.status());
+                   if (!is_over || key != damaged_key_) return ReadDamagedLater();
+                   health_.damage = damaged_key_ = "";
+                 }));
+    });
+  }
 
   void Wait(Wish wish, Duration timeout, Accepted done, std::string loss_id = {}) {
     {
@@ -163,8 +221,10 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
   }
 
   void Fail(const Waiter& waiter) {
-    const std::string why = internal::kCannotCheckForLoss + last_error_;
-    if (waiter.wish != Wish::kVerify) return waiter.done(absl::DeadlineExceededError(why));
+    const bool awaits = waiter.wish == Wish::kVerify && !failing_since_ && AwaitsWitnesses();
+    const std::string why = internal::kCannotCheckForLoss +
+                            (awaits ? std::string(roll_->obstacle().message()) : last_error_);
+    if (waiter.wish > Wish::kVerify) return waiter.done(absl::DeadlineExceededError(why));
     if (!audit_.known().loss().empty())
       return waiter.done(internal::LossRefusal(audit_.known().loss()));
     waiter.done(WithReason(absl::UnavailableError(why), Reason::kStorageUnavailable));
@@ -190,9 +250,11 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
     std::vector<std::string> accepted_ids = options_.accepted_losses;
     uint64_t last = 0;
     uint64_t interruptions = 0;
+    const bool awaits = AwaitsWitnesses() && audit_.known().loss().empty();
     {
       const absl::MutexLock lock(&mutex_);
       for (const auto& [id, waiter] : waiters_) {
+        if (awaits && waiter.wish == Wish::kVerify) continue;
         wish = std::max(wish, std::optional(waiter.wish));
         if (waiter.wish == Wish::kAcceptById) accepted_ids.push_back(waiter.loss_id);
       }
@@ -206,9 +268,12 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
     is_due_ = false;
     is_auditing_ = true;
     if (request.stores_count) is_behind_ |= has_created_.exchange(false);
+    const auto ticket = roll_ ? roll_->BeginAudit() : internal::RollCall::Ticket();
     audit_.Run(request, [=, this, began = options_.clock->Now()](const auto& result) {
       is_auditing_ = false;
       if (result.status.ok()) NoteChecked(interruptions, began);
+      if (result.status.ok() && roll_ && request.stores_count)
+        roll_->EndAudit(ticket, result.has_stored_count);
       if (result.status.ok() && request.reads_census) read_at_ = began;
       result.status.ok() ? OnAudited(result, last) : OnFailed(result.status, last);
     });
@@ -225,7 +290,8 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
 
   CensusAudit::Request RequestFor(Wish wish) {
     using enum CensusAudit::Accepts;
-    const bool is_thorough = wish != Wish::kVerify || IsChecking();
+    const bool is_thorough =
+        wish > Wish::kVerify || IsHeld() || (IsRollOpen() && roll_->WantsAudit());
     const bool stores_count = is_due_ || is_thorough;
     // While a loss lasts, each audit looks for its acceptance.
     const bool is_recent =
@@ -247,27 +313,32 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
     if (result.has_written) has_failed_write_.store(false, std::memory_order_relaxed);
     if (result.has_stored_count) is_behind_ = false;
     Publish(result.accepted);
-    const bool is_checking = IsChecking();
-    AuditWithin(is_behind_ || is_checking ? kCensusLag : options_.audit_every);
+    const bool is_checking = IsHeld();
+    AuditWithin(is_behind_ || IsChecking() || (roll_ && roll_->WantsAudit())
+                    ? kCensusLag
+                    : options_.audit_every);
     const std::string loss = audit_.known().loss();
     const bool holds = is_checking && loss.empty();
     if (holds) {
       last_error_ = "it was interrupted, and the nodes are comparing it with what they know";
       is_pausing_ = true;
     }
-    for (const Waiter& waiter : TakeWaiters(last_served, /*verifications=*/!holds)) {
-      const bool refuses = waiter.wish == Wish::kVerify && !loss.empty();
+    const auto is_served = [holds, awaits = AwaitsWitnesses() && loss.empty()](Wish wish) {
+      return wish > Wish::kVerify || (!holds && (!awaits || wish == Wish::kVerifyForSave));
+    };
+    for (const Waiter& waiter : TakeWaiters(last_served, is_served)) {
+      const bool refuses = waiter.wish <= Wish::kVerify && !loss.empty();
       refuses ? waiter.done(internal::LossRefusal(loss)) : waiter.done(result.accepted);
     }
     executor_->Post([this] { Advance(); });
   }
 
-  std::vector<Waiter> TakeWaiters(uint64_t last, bool verifications = true) {
+  std::vector<Waiter> TakeWaiters(uint64_t last, const std::function<bool(Wish)>& takes) {
     std::vector<Waiter> taken;
     const absl::MutexLock lock(&mutex_);
     for (auto next = waiters_.begin(); next != waiters_.end() && next->first <= last;) {
       const auto waiter = next++;
-      if (!verifications && waiter->second.wish == Wish::kVerify) continue;
+      if (!takes(waiter->second.wish)) continue;
       taken.push_back(std::move(waiters_.extract(waiter).mapped()));
       executor_->Cancel(taken.back().timer);
     }
@@ -285,7 +356,7 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
     AuditWithin(support::Jittered(backoff_.Next(), *options_.random));
     // Retries would outlast the callers of the grains, which would then never learn the cause.
     if (!absl::IsResourceExhausted(why)) return;
-    for (const Waiter& waiter : TakeWaiters(last_served)) Fail(waiter);
+    for (const Waiter& waiter : TakeWaiters(last_served, [](Wish) { return true; })) Fail(waiter);
   }
 
   // Claims and saves wait for the audit from now on. Activations end only with proof, because a read may be stale.
@@ -300,17 +371,18 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
     const v1::StateCensus& census = audit_.known();
     const bool fails =
         failing_since_ && options_.clock->Now() - *failing_since_ >= kStoreFailingAfter;
-    const StoreHealth now{census.loss(), fails ? last_error_ : ""};
+    StoreHealth now{census.loss(), fails ? last_error_ : ""};
     StoreHealth before;
     {
       const absl::MutexLock lock(&mutex_);
+      now.damage = health_.damage;
       before = std::exchange(health_, now);
     }
     if (!now.loss.empty()) set_finding(Finding::kLost);
     LogChanges(before, now, accepted);
     if (!now.loss.empty()) return;
     has_told_loss_ = false;
-    if (failing_since_ || IsChecking()) {
+    if (failing_since_ || IsHeld()) {
       if (finding() == Finding::kLost) set_finding(Finding::kNone);
       return;
     }
@@ -359,6 +431,7 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
 
   static constexpr char kNoAnswer[] = "it has not answered";
 
+  ControlPlane& plane_;
   const StoreGuardOptions options_;
   const std::shared_ptr<support::ScopedExecutor> executor_;  // shared with the plane's callbacks
 
@@ -372,11 +445,13 @@ class AuditingGuard final : public StoreGuard, public internal::Interruptions::O
   std::map<uint64_t, Waiter> waiters_ ABSL_GUARDED_BY(mutex_);  // in the order of arrival
   uint64_t last_waiter_ ABSL_GUARDED_BY(mutex_) = 0;
   StoreHealth health_ ABSL_GUARDED_BY(mutex_);
+  std::string damaged_key_ ABSL_GUARDED_BY(mutex_);
   uint64_t interruptions_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t checked_ ABSL_GUARDED_BY(mutex_) = 0;  // of those
 
   // Executor only.
   CensusAudit audit_;
+  std::optional<internal::RollCall> roll_;  // set by the constructor; parts of it are thread-safe
   bool is_auditing_ = false;
   bool is_pausing_ = false;  // after a failure, or during a hold
   bool is_due_ = false;

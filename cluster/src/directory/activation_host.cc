@@ -65,6 +65,7 @@ void ActivationHost::Report(const Member& owner, const std::set<uint32_t>& parti
     const uint32_t partition = PartitionOf(id, *core_.view);
     if (partitions.contains(partition)) by_partition[partition].push_back(Describe(id, hosted));
   }
+  auto forwarded = forwarders_.OwnByPartition();
   const auto open = std::make_shared<const OpenReport>();
   if (hosted_.size() > kReportActivationsMax) unanswered_[owner.process_id] = open;
   v1::ReportRequest report;
@@ -77,13 +78,14 @@ void ActivationHost::Report(const Member& owner, const std::set<uint32_t>& parti
   start();
   for (const uint32_t partition : partitions) {
     std::vector<v1::Activation>& more = by_partition[partition];
-    const auto so_far = static_cast<size_t>(report.activations_size());
-    if (so_far > 0 && so_far + more.size() > kReportActivationsMax) {
+    const auto so_far = static_cast<size_t>(report.activations_size() + report.forwarded_size());
+    if (so_far > 0 && so_far + more.size() + forwarded[partition].size() > kReportActivationsMax) {
       SendReport(owner, std::exchange(report, {}), open);
       start();
     }
     report.add_partitions(partition);
     for (v1::Activation& activation : more) *report.add_activations() = std::move(activation);
+    for (auto& announced : forwarded[partition]) *report.add_forwarded() = std::move(announced);
   }
   SendReport(owner, std::move(report), open);
 }
@@ -246,22 +248,34 @@ void ActivationHost::OnNotStarted(const GrainId& id, const Order& order, const S
 void ActivationHost::End(const GrainId& id) {
   const auto node = hosted_.extract(id);
   if (node.empty()) return;
+  quern::internal::ShrinkIfSparse(hosted_);
   ended_.Add(id, node.mapped().epoch);
   for (const Callback& callback : node.mapped().settling) callback();
   for (const Callback& callback : node.mapped().ending) callback();
 }
 
 void ActivationHost::OnDeactivated(const GrainId& id, const Epoch& epoch) {
+  if (mass_end_.HasFallen(size())) ended_.Shrink(quern::internal::kKeptAfterMassEnd);
   // No role has an entry for an activation that this member has placed itself, and never handed over.
   if (core_.local->End(id, epoch)) return ended_.Add(id, epoch);
   core_.local->HandOver(id);  // it may have ended before its start was reported
   const auto found = hosted_.find(id);
   if (found == hosted_.end() || found->second.epoch != epoch) return;
   End(id);
-  // Above the limit, the owner finds out when a caller does not find the grain.
-  if (unregistering_.size() >= kUnregistersMax) return;
-  unregistering_[id].epoch = epoch;
-  Unregister(id);
+  to_unregister_.emplace_back(id, epoch);
+  UnregisterNext();
+}
+
+// The owner would keep the entry of a grain that is not called again, so no end is left out.
+void ActivationHost::UnregisterNext() {
+  while (!to_unregister_.empty() && unregistering_.size() < kUnregistersMax) {
+    const auto [id, epoch] = std::move(to_unregister_.front());
+    to_unregister_.pop_front();
+    if (hosted_.contains(id)) continue;
+    Epoch& last = unregistering_[id].epoch;
+    last = std::max(last, epoch);
+    Unregister(id);
+  }
 }
 
 void ActivationHost::Unregister(const GrainId& id) {
@@ -281,7 +295,8 @@ void ActivationHost::Unregister(const GrainId& id) {
         if (pending == unregistering_.end() || pending->second.attempt != attempt) return;
         if (reply.ok()) {
           unregistering_.erase(pending);
-          return;
+          quern::internal::ShrinkIfSparse(unregistering_);
+          return UnregisterNext();
         }
         core_.After(core_.NextBackoff(&pending->second.retries), [this, id, attempt] {
           const auto again = unregistering_.find(id);
@@ -371,6 +386,7 @@ void ActivationHost::Reset() {
   }
   hosted_.clear();
   unregistering_.clear();
+  to_unregister_.clear();
   ended_.Reset(core_.options.ended_epochs_max);
   failed_ = {};
 }

@@ -5,6 +5,7 @@
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_ACTIVATION_HOST_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_ACTIVATION_HOST_H_
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -13,13 +14,15 @@
 #include <vector>
 
 #include "directory/directory_core.h"
+#include "directory/forwarders.h"
 #include "directory/past_activations.h"
 
 namespace quern::cluster::internal {
 
 class ActivationHost {
  public:
-  explicit ActivationHost(DirectoryCore& core) : core_(core) {
+  ActivationHost(DirectoryCore& core, const Forwarders& forwarders)
+      : core_(core), forwarders_(forwarders) {
     ended_.Reset(core.options.ended_epochs_max);
   }
 
@@ -83,9 +86,12 @@ class ActivationHost {
   void Report(const Member& owner, const std::set<uint32_t>& partitions);
   void SendReport(const Member& owner, v1::ReportRequest report,
                   std::shared_ptr<const OpenReport> open);
+  // Begins to unregister the ended activations for which there is room.
+  void UnregisterNext();
   void Unregister(const GrainId& id);
 
   DirectoryCore& core_;
+  const Forwarders& forwarders_;
   std::unordered_map<GrainId, Hosted, GrainIdHash> hosted_;
   EndedEpochs& ended_ = core_.local->ended();
   FailedActivations failed_;
@@ -98,6 +104,8 @@ class ActivationHost {
     uint64_t attempt = 0;
   };
   std::unordered_map<GrainId, Unregistering, GrainIdHash> unregistering_;
+  std::deque<std::pair<GrainId, Epoch>> to_unregister_;  // beyond kUnregistersMax
+  quern::internal::MassEndWatch mass_end_;
 };
 
 }  // namespace quern::cluster::internal

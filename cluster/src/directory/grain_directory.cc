@@ -55,7 +55,7 @@ class GrainDirectory::Impl {
   internal::DirectoryCore core;
   internal::Forwarders forwarders{core};
   PartitionOwner owner{core, forwarders, [this] { adopter.UpdatePermit(); }};
-  ActivationHost host{core};
+  ActivationHost host{core, forwarders};
   internal::DirectoryClient client{core};
   Inspector inspector{core};
   internal::Mover mover{core, host};
@@ -93,7 +93,7 @@ class GrainDirectory::Impl {
     return {std::string(M::descriptor()->full_name()), {connect, receive}};
   }
 
-  // Does the same for a one-way message.
+  // Does the same for a notice, which is confirmed if it came as a call.
   template <typename M, typename Role>
   static NamedHandler On(Role Impl::* role,
                          void (Role::*handle)(const remoting::NodeIdentity&, const M&)) {
@@ -103,8 +103,9 @@ class GrainDirectory::Impl {
     };
     auto receive = [](Impl& self, const remoting::NodeIdentity& from, remoting::SystemBody body,
                       const Reply& reply) {
-      self.Dispatch<M>(std::move(body), reply, [&self, from](const M& message) {
+      self.Dispatch<M>(std::move(body), reply, [&self, from, reply](const M& message) {
         std::get<Typed>(self.core.handlers)(from, message);
+        reply(remoting::SystemBody{.type = std::string(M::descriptor()->full_name())});
       });
     };
     return {std::string(M::descriptor()->full_name()), {connect, receive}};
@@ -251,8 +252,16 @@ void GrainDirectory::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());
   impl_->host.OnDeactivated(id, epoch);
 }
-void GrainDirectory::AnnounceForwarding(const GrainId& id) {
-  if (impl_->host.Hosts(id)) impl_->forwarders.Announce(id, HostedEpoch(id));
+void GrainDirectory::AnnounceForwarding(const GrainId& id, std::function<void()> done) {
+  if (!impl_->host.Hosts(id)) return done();
+  impl_->forwarders.Announce(id, HostedEpoch(id), std::move(done));
+}
+void GrainDirectory::AnnounceForwarding(const GrainId& id, const Epoch& epoch) {
+  impl_->forwarders.KeepAnnounced(id, epoch);
+}
+void GrainDirectory::ForEachAnnounced(
+    const std::function<void(const GrainId&, const Epoch&)>& visit) const {
+  impl_->forwarders.ForEachOwn(visit);
 }
 Epoch GrainDirectory::HostedEpoch(const GrainId& id) const { return impl_->host.EpochOf(id); }
 void GrainDirectory::Locate(const GrainId& id, const Epoch& stale, Time deadline, LocateDone done) {

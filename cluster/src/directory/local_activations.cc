@@ -170,10 +170,12 @@ void LocalActivations::Release(size_t hash) {
   Shard& shard = shards_[IndexOf(hash)];
   const absl::MutexLock placing(&shard.placing);
   shard.claims.erase(shard.claims.find(hash));
+  quern::internal::ShrinkIfSparse(shard.claims);
 }
 
 std::optional<LocalActivations::Start> LocalActivations::Extract(Shard& shard, const GrainId& id) {
   const absl::MutexLock lock(&shard.mutex);
+  quern::internal::ShrinkIfSparse(shard.active);
   if (const auto active = shard.active.extract(id)) return Start{active.mapped()};
   const auto starting = shard.starting.extract(id);
   if (starting.empty()) return std::nullopt;
@@ -200,6 +202,7 @@ bool LocalActivations::End(const GrainId& id, const Epoch& epoch) {
   if (found == shard.active.end() || found->second.epoch != epoch) return false;
   if (found->second.part != Part::kBoth) return false;
   shard.active.erase(found);
+  quern::internal::ShrinkIfSparse(shard.active);
   --CountOf(Part::kBoth);
   return true;
 }

@@ -9,8 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include <google/protobuf/unknown_field_set.h>
-
 #include "quern/cluster/location_cache.h"
 #include "quern/cluster/process_id.h"
 #include "quern/cluster/v1/cluster.pb.h"
@@ -18,8 +16,6 @@
 
 namespace quern::cluster::internal {
 
-// Each further forwarder is an Activation in this field of LocateReply.previous. Older versions skip it.
-inline constexpr int kFurtherForwarderField = 100;
 inline constexpr int kFurtherForwardersMax = 4096;  // read from one answer
 
 // Returns the chain of Location::previous as a list.
@@ -50,16 +46,8 @@ inline Location LocationIn(const v1::LocateReply& reply, const remoting::Process
   Location location = LocationIn(reply.activation(), self);
   if (!reply.has_previous()) return location;
   std::vector<Location> hosts = {LocationIn(reply.previous(), self)};
-  const auto& fields = v1::Activation::GetReflection()->GetUnknownFields(reply.previous());
-  for (int i = 0; i < std::min(fields.field_count(), kFurtherForwardersMax); ++i) {
-    const google::protobuf::UnknownField& field = fields.field(i);
-    v1::Activation host;
-    if (field.number() == kFurtherForwarderField &&
-        field.type() == google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED &&
-        host.ParseFromString(field.length_delimited())) {
-      hosts.push_back(LocationIn(host, self));
-    }
-  }
+  for (int i = 0; i < std::min(reply.previous().further_size(), kFurtherForwardersMax); ++i)
+    hosts.push_back(LocationIn(reply.previous().further(i), self));
   SetForwarders(hosts, &location);
   return location;
 }
@@ -74,13 +62,8 @@ inline void SetLocation(const Location& location, v1::Activation* activation) {
 inline void SetForwarders(const std::vector<Location>& hosts, v1::LocateReply* reply) {
   if (hosts.empty()) return;
   SetLocation(hosts.front(), reply->mutable_previous());
-  for (size_t i = 1; i < hosts.size(); ++i) {
-    v1::Activation host;
-    SetLocation(hosts[i], &host);
-    v1::Activation::GetReflection()
-        ->MutableUnknownFields(reply->mutable_previous())
-        ->AddLengthDelimited(kFurtherForwarderField, host.SerializeAsString());
-  }
+  for (size_t i = 1; i < hosts.size(); ++i)
+    SetLocation(hosts[i], reply->mutable_previous()->add_further());
 }
 
 }  // namespace quern::cluster::internal

@@ -5,7 +5,15 @@
 #include <ostream>
 #include <utility>
 
+#include "quern/runtime/internal/shrinking.h"
+
 namespace quern::cluster {
+namespace {
+
+constexpr size_t kSmallShardMax = 128;
+constexpr size_t kLeftInShardMax = 8;
+
+}  // namespace
 
 std::ostream& operator<<(std::ostream& out, const Location& location) {
   return out << location.peer << " at epoch " << location.epoch;
@@ -33,6 +41,7 @@ bool LocationCache::Find(const GrainId& id, Location* out, bool tells) {
   const auto found = shard.by_id.find(id);
   if (found == shard.by_id.end() || found->second->retired) return false;
   shard.order.splice(shard.order.begin(), shard.order, found->second);
+  found->second->used_at = shard.age;
   if (tells) found->second->told = true;
   *out = found->second->location;
   return true;
@@ -70,6 +79,7 @@ void LocationCache::PutRetired(const GrainId& id, const Location& location) {
 void LocationCache::Put(Entry entry) {
   Shard& shard = ShardOf(entry.id);
   absl::MutexLock lock(&shard.mutex);
+  entry.used_at = shard.age;
   if (const auto found = shard.by_id.find(entry.id); found != shard.by_id.end()) {
     if (found->second->location.epoch > entry.location.epoch) return;
     *found->second = std::move(entry);
@@ -82,6 +92,22 @@ void LocationCache::Put(Entry entry) {
   }
   shard.order.push_front(std::move(entry));
   shard.by_id.emplace(shard.order.front().id, shard.order.begin());
+  if (shard.order.size() > kSmallShardMax && !std::exchange(shard.is_large, true)) ++large_shards_;
+}
+
+size_t LocationCache::Age(size_t shard) {
+  Shard& aged = shards_[shard];
+  absl::MutexLock lock(&aged.mutex);
+  ++aged.age;
+  const size_t before = aged.order.size();
+  while (aged.is_large && !aged.order.empty() && aged.age - aged.order.back().used_at > kAgeMax) {
+    aged.by_id.erase(aged.order.back().id);
+    aged.order.pop_back();
+  }
+  quern::internal::ShrinkIfSparse(aged.by_id);
+  // The rest of a scan would keep many pages, so the shard is aged until it is nearly empty.
+  if (aged.order.size() <= kLeftInShardMax && std::exchange(aged.is_large, false)) --large_shards_;
+  return before - aged.order.size();
 }
 
 void LocationCache::Erase(const GrainId& id, const Epoch& epoch) {
@@ -100,10 +126,6 @@ void LocationCache::EraseProcess(const remoting::ProcessId& process) {
 
 void LocationCache::RetireProcess(const remoting::ProcessId& process) {
   Sift(process, [](Entry& entry) { return entry.Retire(); });
-}
-
-void LocationCache::EraseRetired(const remoting::ProcessId& process) {
-  Sift(process, [](Entry& entry) { return !entry.retired; });
 }
 
 void LocationCache::Sift(const remoting::ProcessId& process, bool (*stays)(Entry&)) {

@@ -1,5 +1,6 @@
 #include "directory/owned_partitions.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "fault_injection.h"
@@ -10,6 +11,7 @@ std::vector<bool> OwnedPartitions::OnView(bool continuous, const Processes& host
   continuous = continuous && partitions_.size() == core_.view->partition_count;
   partitions_.resize(core_.view->partition_count);
   std::vector<bool> kept(partitions_.size());
+  bool asks_again = false;
   for (uint32_t number = 0; number < partitions_.size(); ++number) {
     Partition& partition = partitions_[number];
     const Member* owner = core_.map.Owner(number);
@@ -18,12 +20,16 @@ std::vector<bool> OwnedPartitions::OnView(bool continuous, const Processes& host
     kept[number] = partition.owned && owned_before && continuous;
     if (kept[number]) {
       // Reports made in the previous view remain valid, because no other member has ordered
-      // anything since.
-      std::erase_if(partition.missing, [&](const auto& host) { return !hosts.contains(host); });
+      // anything since. But a host that has left without its report may have forwarded tells, which
+      // the others refuse only in this view.
+      if (std::ranges::includes(hosts, partition.missing)) continue;
+      partition.missing = hosts;
+      asks_again = true;
     } else {
       partition.missing = partition.owned ? hosts : Processes();
     }
   }
+  if (asks_again) SendRequests();
   return kept;
 }
 
@@ -48,13 +54,16 @@ void OwnedPartitions::RequestReports() {
   requesting_ = true;
   core_.After(core_.options.retry_max / 2, [this, version = core_.version()] {
     requesting_ = false;
-    if (version != core_.version()) return RequestReports();
-    for (auto& [host, message] : MissingReports()) {
-      message.set_view_version(core_.version());
-      core_.Send(core_.view->Find(host)->peer(), std::move(message));
-    }
+    if (version == core_.version()) SendRequests();
     RequestReports();
   });
+}
+
+void OwnedPartitions::SendRequests() {
+  for (auto& [host, message] : MissingReports()) {
+    message.set_view_version(core_.version());
+    core_.Send(core_.view->Find(host)->peer(), std::move(message));
+  }
 }
 
 bool OwnedPartitions::Owns(const GrainId& id) const {

@@ -56,6 +56,8 @@ class OwnedPartitions {
   // Returns a request for each host whose reports are missing.
   std::map<remoting::ProcessId, v1::ReportWanted> MissingReports() const;
 
+  void SendRequests();
+
   DirectoryCore& core_;
   std::vector<Partition> partitions_;
   bool requesting_ = false;

@@ -55,7 +55,10 @@ class OwnerEntries {
   Table::iterator begin() { return table_.begin(); }
   Table::iterator end() { return table_.end(); }
   Table::iterator Erase(Table::iterator entry) { return table_.erase(entry); }
-  void Erase(const GrainId& id) { table_.erase(id); }
+  void Erase(const GrainId& id) {
+    table_.erase(id);
+    quern::internal::ShrinkIfSparse(table_);
+  }
   void Clear();
 
   std::vector<GrainId> ids() const;

@@ -10,6 +10,7 @@
 #include "quern/cluster/limits.h"
 #include "quern/cluster/process_id.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/cause.h"
 #include "view/view_record.h"
 
 namespace quern::cluster::internal {
@@ -72,6 +73,9 @@ void PartitionOwner::OnReport(const remoting::NodeIdentity& from, const v1::Repo
   answer.set_view_version(core_.version());
   for (const v1::Activation& activation : report.activations()) {
     Merge(from.process_id, activation, &answer);
+  }
+  if (from.process_id != core_.self) {
+    for (const auto& announced : report.forwarded()) forwarders_.OnForwarding(from, announced);
   }
   const bool opens = report.serves_grains() && !barrier_.open();
   if (opens) barrier_.Open();
@@ -360,11 +364,18 @@ void PartitionOwner::OnRefused(const GrainId& id, Entry& entry, const Status& st
 }
 
 // The grain itself failed, and would fail on any other member too. All waiting callers get the
-// error, and the next call tries again.
+// error, and the next call tries again. A lack of memory is reported in the same way, so that callers keep
+// their tells, but other members are tried first.
 void PartitionOwner::OnFailed(const GrainId& id, Entry& entry,
                               const v1::ActivationFailure& failure) {
   if (!waiting_.Has(id)) return ForgetLater(id, entry);
   entries_.Free(entry);
+  if (HasCause(FromProto(failure), quern::internal::ErrorCause::kNoMemory)) {
+    entry.refused_by.insert(entry.host);
+    const size_t hosts = PlacementRule(core_, id.kind).candidates.size();
+    if (entry.refused_by.size() < std::min<size_t>(hosts, kPlacementAttemptsMax))
+      return Advance(id);
+  }
   entry.refused_by.clear();
   entry.refusal = absl::OkStatus();
   waiting_.Fail(id, failure);

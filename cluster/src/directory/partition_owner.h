@@ -30,8 +30,7 @@ namespace quern::cluster::internal {
 class PartitionOwner {
  public:
   // `on_reported` is called when a report has completed a partition or has opened the barrier.
-  PartitionOwner(DirectoryCore& core, const Forwarders& forwarders,
-                 std::function<void()> on_reported)
+  PartitionOwner(DirectoryCore& core, Forwarders& forwarders, std::function<void()> on_reported)
       : core_(core),
         forwarders_(forwarders),
         on_reported_(std::move(on_reported)),
@@ -92,7 +91,7 @@ class PartitionOwner {
   void TellSurplus(const remoting::ProcessId& host, const GrainId& id);
 
   DirectoryCore& core_;
-  const Forwarders& forwarders_;
+  Forwarders& forwarders_;
   const std::function<void()> on_reported_;
   OwnedPartitions partitions_;
   HostSelector hosts_;

@@ -21,6 +21,7 @@
 #include "quern/runtime/clock.h"
 #include "quern/runtime/epoch.h"
 #include "quern/runtime/grain_id.h"
+#include "quern/runtime/internal/shrinking.h"
 #include "quern/runtime/status.h"
 
 namespace quern::cluster::internal {
@@ -52,12 +53,14 @@ class EndedEpochs {
       return;
     }
     order_.push_back(id);
-    if (order_.size() <= max_) return;
-    const auto oldest = by_id_.find(order_.front());
-    oldest->second.home_term = 0;
-    floor_ = std::max(floor_, oldest->second);
-    by_id_.erase(oldest);
-    order_.pop_front();
+    if (order_.size() > max_) DropOldest();
+  }
+
+  // Drops all but the latest entries, and frees their memory.
+  void Shrink(size_t entries) {
+    const absl::MutexLock lock(&mutex_);
+    while (order_.size() > entries) DropOldest();
+    quern::internal::ShrinkIfSparse(by_id_);
   }
 
   // An activation of `id` under that term must have a higher epoch than this one.
@@ -75,6 +78,14 @@ class EndedEpochs {
   }
 
  private:
+  void DropOldest() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    const auto oldest = by_id_.find(order_.front());
+    oldest->second.home_term = 0;
+    floor_ = std::max(floor_, oldest->second);
+    by_id_.erase(oldest);
+    order_.pop_front();
+  }
+
   Epoch Find(const GrainId& id) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     const auto found = by_id_.find(id);
     return found == by_id_.end() ? Epoch{} : found->second;

@@ -10,12 +10,14 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "node/grain_call.h"
 #include "node/key_support.h"
 #include "node/outgoing_message.h"
+#include "node/relayed_asks.h"
 #include "node/waiting_line.h"
 #include "quern/cluster/location_cache.h"
 
@@ -41,6 +43,7 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
 
   LocationCache& locations() { return locations_; }
   KeySupport& keys() { return *keys_; }
+  RelayedAsks& relayed() { return *relayed_; }
   // Returns the number of tells that SendLine() has failed.
   uint64_t dropped_tells() const { return dropped_tells_; }
 
@@ -48,10 +51,10 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   std::optional<TellResult> DeliverHere(const GrainId& id, const Location& location,
                                         RemoteMessage& message, DirectDelivery direct);
 
-  // With `unfenced`, the receiver does not check the sender's epoch.
+  // With `unfenced`, the receiver does not check the sender's epoch. `crossed` is as in CrossedTermEntry(); 0: none.
   TellResult TellThere(const GrainId& id, RemoteMessage& message, const Location& location,
-                       IfFull if_full = IfFull::kFail, bool unfenced = false);
-  void AskThere(GrainCallPtr call, const Location& location);
+                       IfFull if_full = IfFull::kFail, bool unfenced = false, uint64_t crossed = 0);
+  void AskThere(GrainCallPtr call, const Location& location, uint64_t crossed = 0);
   // The same for a message that is encoded already.
   TellResult TellThere(OutgoingMessage& out, const GrainId& id, RemoteMessage& message,
                        const Location& location, IfFull if_full = IfFull::kFail);
@@ -94,13 +97,17 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
  private:
   std::optional<Duration> SendLineThere(WaitingLine& line, const Location& location);
   std::optional<Duration> DeliverLineHere(WaitingLine& line, const Location& location);
-  std::optional<Duration> FollowEnded(GrainCall& call, const Epoch& ended);
+  std::optional<Duration> FollowEnded(GrainCall& call, const Epoch& ended, bool progress);
   std::optional<Duration> PauseForRoom(GrainCall& call, bool progress) const;
   // Returns true if the message has an idempotency key, which that host would ignore.
   bool WouldLoseKey(OutgoingMessage& out, const remoting::PeerAddress& host) const;
+  // Fails the call if it has `crossed` a term that is no longer admitted.
+  bool RefuseHere(GrainCall& call, uint64_t crossed);
+  void Claim(GrainCallPtr call, const Location& host, const std::string& token);
   bool IsFullHere(const GrainId& id) const;
   void Complete(GrainCall& call, const remoting::UserReply& reply) const;
   void OnReply(const GrainCallPtr& call, const remoting::UserReply& reply);
+  void FollowMove(const GrainCallPtr& call);
   void RetryLater(const GrainCallPtr& call, const Status& why);
 
   const GrainCaller::Options options_;
@@ -108,12 +115,18 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   // Its callbacks hold it weakly.
   const std::shared_ptr<KeySupport> keys_ =
       std::make_shared<KeySupport>(parts_.locator, parts_.network);
+  const std::shared_ptr<RelayedAsks> relayed_ = std::make_shared<RelayedAsks>(
+      RelayedAsks::Parts{options_, parts_.network, parts_.executor, parts_.clock,
+                         std::bind_front(&CallSender::Claim, this)});
   LocationCache locations_;
   std::atomic<uint64_t> dropped_tells_{0};
 };
 
 // Returns true if the sender may send more before the message is answered.
 bool CanBeOvertaken(const RemoteMessage& message);
+
+// Fails a forwarded message that Locator::AdmitsForwarded() has refused.
+void FailAsOvertaken(const GrainId& id, RemoteMessage& message);
 
 // Delivers a message to a grain if it is active in this process, and fails it otherwise.
 void DeliverIfActive(NetworkPort& port, const GrainId& id, RemoteMessage message);

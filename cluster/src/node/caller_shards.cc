@@ -51,6 +51,27 @@ bool CallerShards::HasWaiting(const GrainId& id) {
   return shard.waiting.contains(id);
 }
 
+// A message that comes back from a mailbox may be from any peer.
+bool CallerShards::HoldsFrom(const GrainId& id, const remoting::ProcessId& from) {
+  Shard& shard = Of(id);
+  absl::MutexLock lock(&shard.mutex);
+  const auto waiting = shard.waiting.find(id);
+  if (waiting == shard.waiting.end()) return false;
+  const auto is_held = [&from](const GrainCallPtr& call) {
+    return call->returned || call->from == from;
+  };
+  return std::ranges::any_of(waiting->second.calls_by_rank(), [&](const auto& ranked) {
+    return std::ranges::any_of(ranked.second, is_held);
+  });
+}
+
+bool CallerShards::HasWaitingTells(const GrainId& id) {
+  Shard& shard = Of(id);
+  absl::MutexLock lock(&shard.mutex);
+  const auto waiting = shard.waiting.find(id);
+  return waiting != shard.waiting.end() && CountTells(waiting->second) > 0;
+}
+
 bool CallerShards::IsLocating(const GrainId& id) {
   Shard& shard = Of(id);
   absl::MutexLock lock(&shard.mutex);

@@ -56,11 +56,13 @@ class CallerShards {
       remote_[hash % remote_.size()].store(is_remote ? hash : 0, std::memory_order_relaxed);
   }
 
-  // These three act as those of GrainCaller.
+  // These four act as those of GrainCaller.
+  bool HoldsFrom(const GrainId& id, const remoting::ProcessId& from);
   bool HasWaiting(const GrainId& id);
   std::function<bool()> EarlierCallsHaveEnded();
   std::vector<quern::internal::UnfinishedWork> WaitingTells();
 
+  bool HasWaitingTells(const GrainId& id);
   // Returns true if calls wait until the grain is located, and not for a busy store.
   bool IsLocating(const GrainId& id);
 

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "node/reply_tickets.h"
 #include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/v1/cluster.pb.h"
@@ -47,6 +48,7 @@ Status ClientRules::CheckUser(const remoting::NodeIdentity& from,
   if (!enforced_ || from.client_role.empty()) return absl::OkStatus();
   const std::string_view kind =
       message.grain.kind.empty() ? SplitActorPath(message.actor_path).kind : message.grain.kind;
+  if (AsksForToken(message)) return absl::PermissionDeniedError("only a node forwards asks");
   if (IsFlush(message) && Check(from, "tell", ActorKindOf(kind)).ok()) return {};
   return Check(from, OperationOf(message.type_name, is_ask), ActorKindOf(kind));
 }

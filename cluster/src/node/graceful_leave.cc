@@ -208,7 +208,7 @@ bool GracefulLeave::PeersSendElsewhere() {
     const auto notify = [this](const remoting::PeerAddress& peer) {
       ++unanswered_notices_;
       context_.network->CallSystem(peer, Pack(v1::GrainsGone()), kLingerMax,
-                                   [this](const auto&) { --unanswered_notices_; });
+                                   [this](const auto& answer) { OnNoticeAnswered(answer); });
     };
     std::ranges::for_each(context_.outsiders, notify);
     for (const Member& member : context_.view->members) {
@@ -221,6 +221,29 @@ bool GracefulLeave::PeersSendElsewhere() {
   parts_.receiver.StopForwardingAsks();
   AwaitPresentCalls();
   return peers_send_elsewhere_ = true;
+}
+
+void GracefulLeave::OnNoticeAnswered(const StatusOr<remoting::SystemBody>& answer) {
+  --unanswered_notices_;
+  if (!answer.ok()) return;
+  has_older_peers_ |= !Unpack<v1::GrainsGone>(*answer).value_or(v1::GrainsGone()).claims_replies();
+}
+
+// An older asker would get an error instead of a reply that may still come, so it gets all the time there is.
+void GracefulLeave::HandBackAsks() {
+  const Time soon = TimeAfter(context_.options.clock->Now(), kLingerMax);
+  if (!has_older_peers_ || soon >= *peers_until_) parts_.caller.HandBackAsks();
+}
+
+// Tells that have lost their epoch are refused once this node is out of the view, so they must arrive before.
+size_t GracefulLeave::UnflushedForwardings() {
+  if (unflushed_ != nullptr) return *unflushed_;
+  unflushed_ = std::make_shared<size_t>(0);
+  parts_.directory.ForEachAnnounced([this](const GrainId& id, const Epoch& epoch) {
+    ++*unflushed_;
+    parts_.caller.Flush(id, epoch, [open = unflushed_](const Location&) { --*open; });
+  });
+  return *unflushed_;
 }
 
 // Each of these functions knows only the calls that began after the one before was made.
@@ -244,14 +267,15 @@ GracefulLeave::Awaits GracefulLeave::WhatKeepsItHere() {
   const bool is_late = context_.options.clock->Now() >= *peers_until_;
   const bool is_quiet = (unreported == 0 || is_late) && PeersSendElsewhere();
   if (!is_quiet && !is_late) return Awaits::kPeers;
-  const size_t moving = unreported + parts_.relocator.HandOversWithAHost();
+  HandBackAsks();
+  const size_t moving = unreported + parts_.relocator.HandOversWithAHost() + UnflushedForwardings();
   if (!gave_up_peers_ && (!sent_on_() || moving != 0)) {
     if (!is_late) return Awaits::kPeers;
     gave_up_peers_ = true;
     context_.options.logger->Log(
         LogLevel::kWarn,
         "the node leaves although other nodes have not answered all its calls or taken all its "
-        "grains; they may be cut off or stop as well, or hold an ask that it has passed on, or no "
+        "grains; they may be cut off or stop as well, or hold an ask of this node, or no "
         "other node hosts the kind of a waiting message",
         {{"calls", sent_on_() ? "ended" : "open"}, {"grains", moving}});
   }

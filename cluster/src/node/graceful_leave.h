@@ -3,7 +3,7 @@
 //
 //   member is "leaving" --all activations have ended, at the pace of the store-->
 //   the actors stop, if the Departure holds the leave --grains that late calls activated have ended--> drained
-//   --peers send elsewhere, and earlier calls have ended-->
+//   --peers send elsewhere, and earlier calls have ended or were handed back to their askers-->
 //   holders of locks are told to stop --they have released them--> out of the view --no more tells arrive--> left
 
 #ifndef QUERN_CLUSTER_SRC_NODE_GRACEFUL_LEAVE_H_
@@ -89,7 +89,10 @@ class GracefulLeave {
   void DeactivateAll();
   void EndMore();
   bool PeersSendElsewhere();
+  void OnNoticeAnswered(const StatusOr<remoting::SystemBody>& answer);
+  void HandBackAsks();
   void AwaitPresentCalls();
+  size_t UnflushedForwardings();
   bool AwaitsActors();
   bool HasTimeForLateGrains(const std::vector<ActivationInfo>& here);
   bool AwaitsLateGrains(const std::vector<ActivationInfo>& here);
@@ -120,10 +123,12 @@ class GracefulLeave {
   std::optional<Time> quiet_by_;      // set once peers know that the grains are gone
   size_t unanswered_notices_ = 0;
   bool peers_send_elsewhere_ = false;
+  bool has_older_peers_ = false;  // they cannot claim replies
   bool gave_up_peers_ = false;
-  bool retired_ = false;           // no new activations are started here
-  std::function<bool()> sent_on_;  // set once drained: calls that waited have been sent on
-  std::optional<Status> closed_;   // the result of Membership::Close()
+  std::shared_ptr<size_t> unflushed_;  // shared with the flushes, which may outlast this object
+  bool retired_ = false;               // no new activations are started here
+  std::function<bool()> sent_on_;      // set once drained: calls that waited have been sent on
+  std::optional<Status> closed_;       // the result of Membership::Close()
   bool stopped_ = false;
 };
 

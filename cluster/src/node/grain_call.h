@@ -21,6 +21,8 @@ namespace quern::cluster {
 // The target epoch of a message for whichever activation there is, and for no later one.
 inline constexpr Epoch kIfActive{.counter = UINT64_MAX};
 
+struct AskRelay;
+
 struct GrainCall {
   // How far a message has come. A WaitingLine sends higher ranks first.
   struct Rank {
@@ -40,6 +42,12 @@ struct GrainCall {
     return backoff;
   }
 
+  // Begins its patience and its backoff again.
+  void Renew(const GrainCaller::Options& options, Time now) {
+    given_up = std::min(message.deadline(), TimeAfter(now, options.tell_patience));
+    retries = 0;
+  }
+
   bool IsOwn() const { return !forwarded && !returned; }
 
   Status Lost() const {
@@ -55,17 +63,23 @@ struct GrainCall {
   Epoch asked;                     // the epoch of the location that it was last sent to
   remoting::ProcessId asked_at{};  // the process of that location
   Epoch known;                     // a location whose earlier forwarders this node has flushed
+  remoting::ProcessId from{};      // the peer, if it is forwarded
   Rank rank;
+  uint64_t accepted_in =
+      0;  // the term of the activation here that it was first meant for, unless it is own
   std::weak_ptr<void> caller;  // for the reply, whose callback has room for one pointer only
   int redirects = 0;
   bool forwarded = false;  // it came from a peer
   bool returned = false;   // it has been in the mailbox of an activation that has ended
   bool flushed = false;  // it is forwarded, and a flush has ended before it, so no epoch fences it
   bool encoded = false;  // in advance, as far as its Codec can
-  bool inspected = false;  // it was in its line when the latest inspection began
+  bool needs_line = false;  // LockRoutes could not find its grain
+  bool inspected = false;   // it was in its line when the latest inspection began
   const GrainCaller::Inspect* if_active = nullptr;  // set if it must not activate its grain
   int64_t retries = 0;
-  Time given_up = kNever;          // when to stop trying
+  Time given_up = kNever;  // when to stop trying
+  std::shared_ptr<AskRelay>
+      relay;  // set while a reply is awaited that may be handed back or is claimed
   std::shared_ptr<const int> era;  // kept alive by all calls that began in the same era
 };
 

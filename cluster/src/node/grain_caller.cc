@@ -9,9 +9,11 @@
 #include "node/caller_shards.h"
 #include "node/grain_call.h"
 #include "node/line_driver.h"
+#include "node/search_gate.h"
 #include "node/waiting_line.h"
 #include "quern/runtime/dead_letter_hold.h"
 #include "quern/runtime/internal/returned_messages.h"
+#include "quern/runtime/internal/starvation.h"
 
 namespace quern::cluster {
 
@@ -24,6 +26,7 @@ class GrainCaller::Impl {
         network_(network),
         local_(local),
         clock_(clock),
+        searches_(std::make_shared<SearchGate>(executor, clock)),
         lines_(std::make_shared<LineDriver>(options, locator, network, local, executor, clock)) {}
 
   // The executor takes the locks of the shards, too, so no codec runs under one.
@@ -61,13 +64,15 @@ class GrainCaller::Impl {
     return TellResult::kAccepted;
   }
 
-  void Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message) {
+  void Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message,
+               const remoting::ProcessId& from) {
     Shard& shard = shards_.Of(id);
     DeadLetterHold hold;
     absl::MutexLock lock(&shard.mutex);
     if (shard.stopped) return (void)FailStopped(id, std::move(message));
     GrainCallPtr call = NewCall(shard, id, std::move(message));
     call->forwarded = true;
+    call->from = from;
     PassOn(shard, std::move(call), {.addressed = addressed});
   }
 
@@ -116,7 +121,8 @@ class GrainCaller::Impl {
     const bool can_be_overtaken = CanBeOvertaken(message);
     Epoch ended;
     if (const auto waiting = shard.waiting.find(id); waiting != shard.waiting.end()) {
-      if (Status room = waiting->second.CheckRoom(id, options_.waiting_per_grain_max); !room.ok()) {
+      if (Status room = waiting->second.CheckRoom(id, options_.waiting_per_grain_max);
+          !room.ok() && !lines_->SkipsLine(message)) {
         std::move(message).Fail(std::move(room));
         return TellResult::kFull;
       }
@@ -138,6 +144,9 @@ class GrainCaller::Impl {
         return told;
       }
       ended = location->epoch;
+    } else if (Status time = CheckTimeForSearch(id, message); !time.ok()) {
+      std::move(message).Fail(std::move(time));
+      return TellResult::kFull;
     }
     if (!message.expects_reply() && sender_->IsElsewhere(id)) {
       if (out == nullptr) return std::nullopt;
@@ -153,6 +162,17 @@ class GrainCaller::Impl {
     if (out != nullptr) out->KeepIn(call->message);
     lines_->Wait(shard, std::move(call), first);
     return TellResult::kAccepted;
+  }
+
+  // Returns UNAVAILABLE for an ask that this node is too busy to bring to its grain in time.
+  Status CheckTimeForSearch(const GrainId& id, const RemoteMessage& message) {
+    if (!quern::internal::MayBeRefusedEarly(message)) return absl::OkStatus();
+    Status workers = quern::internal::CheckWorkersHaveTime(id, message);
+    if (!workers.ok() || searches_->Admits(message.deadline())) return workers;
+    return WithCause(absl::UnavailableError("locate " + id.ToString() +
+                                            ": this node is overloaded; the call was not sent, so "
+                                            "try again later"),
+                     quern::internal::ErrorCause::kOverloaded);
   }
 
   GrainCallPtr NewCall(Shard& shard, const GrainId& id, RemoteMessage message)
@@ -181,6 +201,7 @@ class GrainCaller::Impl {
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex) {
     call->returned = rank.returned;
     call->rank = rank;
+    call->accepted_in = rank.addressed.home_term;
     call->stale = rank.addressed;
     locations_.Erase(call->id, rank.addressed);
     Location location;
@@ -193,7 +214,8 @@ class GrainCaller::Impl {
   remoting::Network& network_;
   NetworkPort* const local_;
   Clock& clock_;
-  const std::shared_ptr<LineDriver> lines_;  // its replies and timers hold it weakly
+  const std::shared_ptr<SearchGate> searches_;  // its probes hold it weakly
+  const std::shared_ptr<LineDriver> lines_;     // its replies and timers hold it weakly
   CallSender* const sender_ = &lines_->sender();
   CallerShards& shards_ = lines_->shards();
   LocationCache& locations_ = sender_->locations();
@@ -213,8 +235,12 @@ TellResult GrainCaller::RouteIfActive(const GrainId& id, RemoteMessage message,
   return impl_->RouteIfActive(id, std::move(message), inspect);
 }
 void GrainCaller::RouteBatch(std::vector<GrainAsk> asks) { impl_->RouteBatch(std::move(asks)); }
-void GrainCaller::Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message) {
-  impl_->Forward(id, addressed, std::move(message));
+void GrainCaller::Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message,
+                          const remoting::ProcessId& from) {
+  impl_->Forward(id, addressed, std::move(message), from);
+}
+bool GrainCaller::HoldsFrom(const GrainId& id, const remoting::ProcessId& from) {
+  return impl_->shards().HoldsFrom(id, from);
 }
 void GrainCaller::Flush(const GrainId& id, const Epoch& addressed, Flushed done) {
   impl_->lines().Flush(id, addressed, std::move(done));
@@ -247,6 +273,7 @@ void GrainCaller::OnGrainsGone(const remoting::ProcessId& process) {
 std::function<bool()> GrainCaller::EarlierCallsHaveEnded() {
   return impl_->shards().EarlierCallsHaveEnded();
 }
+void GrainCaller::HandBackAsks() { impl_->lines().sender().relayed().HandBack(); }
 void GrainCaller::Stop() { impl_->lines().Stop(); }
 
 }  // namespace quern::cluster

@@ -1,6 +1,7 @@
 #include "node/inbound_messages.h"
 
 #include <optional>
+#include <utility>
 
 #include <absl/strings/cord.h>
 
@@ -8,6 +9,7 @@
 #include "batch/batch_receiver.h"
 #include "node/asker_marks.h"
 #include "node/call_sender.h"
+#include "node/reply_tickets.h"
 #include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/network_host.h"
@@ -24,6 +26,7 @@ namespace {
 // can produce it.
 constexpr char kNotRun[] = "quern.not_run";
 
+constexpr Duration kFlushAfterLeaveWithin = std::chrono::milliseconds(200);
 constexpr Duration kNoticeEvery = std::chrono::seconds(1);
 
 Status NotHere(const GrainId& id, const Epoch& last) {
@@ -96,6 +99,31 @@ struct WayBack {
   return quern::internal::Reworded(status, node + ": " + std::string(status.message()));
 }
 
+// Returns nothing if the message was refused, in the name of `node`.
+std::optional<RemoteMessage> DecodeAnswerable(NetworkInbox& inbox,
+                                              const remoting::UserMessage& wire, Credit&& credit,
+                                              remoting::Replier&& replier, bool continues,
+                                              const std::string& node) {
+  ArrivedMessage arrived = Arrived(
+      wire, wire.grain.kind.empty() ? SplitActorPath(wire.actor_path).kind : wire.grain.kind);
+  arrived.credit = std::move(credit);
+  WayBack* back = nullptr;
+  if (replier) {
+    auto owned = std::make_unique<WayBack>(std::move(replier), wire.grain);
+    back = owned.get();
+    arrived.on_reply = [owned = std::move(owned)](EncodedReply& answer) { owned->Send(answer); };
+  }
+  StatusOr<RemoteMessage> message = inbox.Decode(arrived);
+  if (message.ok()) {
+    if (continues) quern::internal::SetAskerContinues(*message);
+    return *std::move(message);
+  }
+  if (back == nullptr) return std::nullopt;
+  remoting::UserReply refusal{.status = Named(node, message.status())};
+  std::move(back->replier).Send(refusal);
+  return std::nullopt;
+}
+
 // A forwarded tell may lose its epoch, and the node that forwards it may never have heard from the sender's
 // successor. So a tell from a former holder of a home is refused by its term alone.
 bool MayBeFromFormerHolder(const NodeOptions& own, const remoting::NodeIdentity& from,
@@ -127,13 +155,16 @@ StatusOr<std::unique_ptr<remoting::AsioIo>> StartIoForLanes(remoting::Network::O
   return StartIoFor(options);
 }
 
-InboundMessages::InboundMessages(NodeContext& context, GrainCaller& caller, Locator& locator)
+InboundMessages::InboundMessages(NodeContext& context, GrainCaller& caller, Locator& locator,
+                                 HomeFence* fence)
     : context_(context),
       caller_(caller),
       locator_(locator),
       batches_(std::make_unique<BatchReceiver>(*context.io, *context.options.clock,
                                                *context.options.random,
-                                               context.network->message_bytes_max())) {}
+                                               context.network->message_bytes_max())),
+      fence_(fence),
+      lost_routes_(context, caller, locator, fence) {}
 
 InboundMessages::~InboundMessages() = default;
 
@@ -164,8 +195,9 @@ void InboundMessages::Receive(const remoting::NodeIdentity& from, remoting::User
           if (message.has_value()) Deliver(from, ask, *std::move(message));
         });
   }
-  if (auto message = Decode(*inbox_, wire, std::move(credit), std::move(replier))) {
-    Deliver(from, wire, *std::move(message));
+  uint64_t crossed = 0;
+  if (auto message = Decode(*inbox_, wire, std::move(credit), std::move(replier), &crossed)) {
+    Deliver(from, wire, *std::move(message), crossed);
   }
 }
 
@@ -188,8 +220,9 @@ void InboundMessages::ReceiveOnLane(size_t reader, const remoting::NodeIdentity&
           if (message.has_value()) DeliverOnLane(own, from, ask, *std::move(message));
         });
   }
-  if (auto message = Decode(*own.inbox, wire, std::move(credit), std::move(replier))) {
-    DeliverOnLane(own, from, wire, *std::move(message));
+  uint64_t crossed = 0;
+  if (auto message = Decode(*own.inbox, wire, std::move(credit), std::move(replier), &crossed)) {
+    DeliverOnLane(own, from, wire, *std::move(message), crossed);
   }
 }
 
@@ -217,16 +250,18 @@ void InboundMessages::ReceiveOnLane(size_t reader, const remoting::NodeIdentity&
 }
 
 void InboundMessages::DeliverOnLane(Reader& reader, const remoting::NodeIdentity& from,
-                                    const remoting::UserMessage& wire, RemoteMessage message) {
+                                    const remoting::UserMessage& wire, RemoteMessage message,
+                                    uint64_t crossed) {
   const bool is_for_grain = !wire.grain.kind.empty();
-  const bool needs_check = MayBeFromFormerHolder(context_.options, from, wire, message);
+  const bool needs_check =
+      crossed != 0 || MayBeFromFormerHolder(context_.options, from, wire, message);
   // Acquire: the deliveries of the executor come before those that follow here.
   if (needs_check || reader.posted.load(std::memory_order_acquire) != 0) {
     if (is_for_grain) EncodeInAdvance(message);  // it may be forwarded as well
-    return PostInOrder(reader,
-                       [this, from, to = AddressOf(wire), message = std::move(message)]() mutable {
-                         Deliver(from, to, std::move(message));
-                       });
+    return PostInOrder(reader, [this, from, crossed, to = AddressOf(wire),
+                                message = std::move(message)]() mutable {
+      Deliver(from, to, std::move(message), crossed);
+    });
   }
   if (!is_for_grain) {
     reader.inbox->DeliverToActor(SplitActorPath(wire.actor_path).path, std::move(message));
@@ -235,13 +270,13 @@ void InboundMessages::DeliverOnLane(Reader& reader, const remoting::NodeIdentity
   std::optional<Epoch> last;
   {
     const absl::MutexLock lock(&reader.delivering);
-    last = Offer(wire, message);
+    last = Offer(from.process_id, wire, message);
   }
   if (!last.has_value()) return;
   if (CanBeOvertaken(message)) EncodeInAdvance(message);
   PostInOrder(reader, [this, from, to = AddressOf(wire), message = std::move(message),
                        last = *last]() mutable {
-    if (PassOn(to, std::move(message), last)) Notify(from, to);
+    if (PassOn(from.process_id, to, std::move(message), last)) Notify(from, to);
   });
 }
 
@@ -261,32 +296,40 @@ void InboundMessages::PostInOrder(Reader& reader, absl::AnyInvocable<void()> wor
 }
 
 // Returns nothing if the message was refused.
-[[gnu::flatten]] std::optional<RemoteMessage> InboundMessages::Decode(
-    NetworkInbox& inbox, remoting::UserMessage& wire, Credit&& credit,
-    remoting::Replier&& replier) const {
+[[gnu::flatten]] std::optional<RemoteMessage> InboundMessages::Decode(NetworkInbox& inbox,
+                                                                      remoting::UserMessage& wire,
+                                                                      Credit&& credit,
+                                                                      remoting::Replier&& replier,
+                                                                      uint64_t* crossed) const {
   const bool continues = ReadCallChain(wire, context_.process_id);
-  ArrivedMessage arrived = Arrived(
-      wire, wire.grain.kind.empty() ? SplitActorPath(wire.actor_path).kind : wire.grain.kind);
+  if (continues || !replier) *crossed = TakeCrossedTerm(wire.call_chain);
+  if (replier && EndsWithTicketOrToken(wire.call_chain) && !wire.grain.kind.empty()) [[unlikely]] {
+    return DecodeMarked(inbox, wire, std::move(credit), std::move(replier), continues);
+  }
+  return DecodeAnswerable(inbox, wire, std::move(credit), std::move(replier), continues,
+                          context_.options.node_id);
+}
+
+// The credit goes with the copy. A claim gives it back at once, as a stashed message does.
+[[gnu::noinline]] std::optional<RemoteMessage> InboundMessages::DecodeMarked(
+    NetworkInbox& inbox, remoting::UserMessage& wire, Credit credit, remoting::Replier replier,
+    bool continues) const {
+  const std::string mark = std::move(wire.call_chain.back());
+  wire.call_chain.pop_back();
+  std::optional<RemoteMessage> ask =
+      DecodeAnswerable(inbox, wire, {}, std::move(replier), continues, context_.options.node_id);
+  if (!ask.has_value()) return ask;
+  ArrivedMessage arrived = Arrived(wire, wire.grain.kind);
   arrived.credit = std::move(credit);
-  WayBack* back = nullptr;
-  if (replier) {
-    auto owned = std::make_unique<WayBack>(std::move(replier), wire.grain);
-    back = owned.get();
-    arrived.on_reply = [owned = std::move(owned)](EncodedReply& answer) { owned->Send(answer); };
-  }
-  StatusOr<RemoteMessage> message = inbox.Decode(arrived);
-  if (message.ok()) {
-    if (continues) quern::internal::SetAskerContinues(*message);
-    return *std::move(message);
-  }
-  if (back == nullptr) return std::nullopt;
-  remoting::UserReply refusal{.status = Named(context_.options.node_id, message.status())};
-  std::move(back->replier).Send(refusal);
-  return std::nullopt;
+  std::optional<RemoteMessage> copy = kept_->Take(mark, *std::move(ask), arrived, inbox);
+  if (copy.has_value() && continues) quern::internal::SetAskerContinues(*copy);
+  return copy;
 }
 
 void InboundMessages::Deliver(const remoting::NodeIdentity& from, const remoting::UserMessage& wire,
-                              RemoteMessage message) {
+                              RemoteMessage message, uint64_t crossed) {
+  if (crossed != 0 && fence_ != nullptr && !fence_->AdmitsFrom(from, crossed, message.sender()))
+    return FailAsOvertaken(wire.grain, message);
   if (MayBeFromFormerHolder(context_.options, from, wire, message) &&
       context_.options.extension->IsSuperseded(wire.sender.epoch.home_term)) {
     return std::move(message).Fail(WithReason(
@@ -294,18 +337,30 @@ void InboundMessages::Deliver(const remoting::NodeIdentity& from, const remoting
   }
   if (wire.grain.kind.empty()) {
     inbox_->DeliverToActor(SplitActorPath(wire.actor_path).path, std::move(message));
-  } else if (const std::optional<Epoch> last = Offer(wire, message)) {
-    if (PassOn(wire, std::move(message), *last)) Notify(from, wire);
+  } else if (const std::optional<Epoch> last = Offer(from.process_id, wire, message)) {
+    if (PassOn(from.process_id, wire, std::move(message), *last)) Notify(from, wire);
   }
 }
 
 // Actors do not move, so the earlier messages to one have arrived.
 void InboundMessages::OnFlush(const remoting::UserMessage& wire, remoting::Replier replier) {
   if (wire.grain.kind.empty()) return AnswerFlush(std::move(replier), {});
+  if (AsksForToken(wire)) {
+    remoting::UserReply token{.body = kept_->TokenOf(wire.body)};
+    return std::move(replier).Send(token);
+  }
   if (wire.type_name != kFlushType) return lost_routes_.OnRequest(wire, std::move(replier));
   const auto held = std::make_shared<remoting::Replier>(std::move(replier));
-  caller_.Flush(wire.grain, wire.target_epoch,
-                [held](const Location& reached) { AnswerFlush(std::move(*held), reached); });
+  caller_.Flush(wire.grain, wire.target_epoch, [held](const Location& reached) {
+    if (*held) AnswerFlush(std::exchange(*held, {}), reached);
+  });
+  if (context_.view == nullptr || context_.view->Find(context_.process_id) != nullptr) return;
+  // The members refuse a node that has left, so its own flushes never end. One that has joined since does not know
+  // that, and must be sent to the roll call.
+  context_.scoped_io->PostAfter(kFlushAfterLeaveWithin, [held] {
+    remoting::UserReply refusal{.status = absl::UnavailableError("the node has left its cluster")};
+    if (*held) std::exchange(*held, {}).Send(refusal);
+  });
 }
 
 // Until the end of the activation is reported, the sender could only be directed here again.
@@ -320,7 +375,10 @@ void InboundMessages::Notify(const remoting::NodeIdentity& sender,
 
 void InboundMessages::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   batches_->OnDeactivated(id, epoch);
-  if (caller_.HasWaiting(id)) lost_routes_.NoteForwarded(id);
+  if (!caller_.HasWaiting(id)) return;
+  lost_routes_.NoteForwarded(id);
+  // The home may move before the end is reported.
+  if (epoch.home_term != 0) fence_->Announce(id, epoch);
 }
 
 std::optional<RemoteMessage> InboundMessages::DecodeFromBatch(
@@ -351,10 +409,16 @@ std::optional<RemoteMessage> InboundMessages::DecodeFromBatch(
   return std::nullopt;
 }
 
-std::optional<Epoch> InboundMessages::Offer(const remoting::UserMessage& wire,
+std::optional<Epoch> InboundMessages::Offer(const remoting::ProcessId& from,
+                                            const remoting::UserMessage& wire,
                                             RemoteMessage& message) const {
   if (wire.target_epoch == kIfActive) {
-    DeliverIfActive(context_.port, wire.grain, std::move(message));
+    // The activation that its sender has found has ended, and the next one lacks earlier messages.
+    if (caller_.HoldsFrom(wire.grain, from)) {
+      std::move(message).Fail(absl::NotFoundError(wire.grain.ToString() + " is not active"));
+    } else {
+      DeliverIfActive(context_.port, wire.grain, std::move(message));
+    }
     return std::nullopt;
   }
   if (drained_) return wire.target_epoch;
@@ -366,15 +430,22 @@ std::optional<Epoch> InboundMessages::Offer(const remoting::UserMessage& wire,
   return is_taken ? std::nullopt : std::optional(delivery.epoch);
 }
 
-bool InboundMessages::PassOn(const remoting::UserMessage& wire, RemoteMessage message,
-                             const Epoch& last) {
+bool InboundMessages::PassOn(const remoting::ProcessId& from, const remoting::UserMessage& wire,
+                             RemoteMessage message, const Epoch& last) {
   if (message.expects_reply() && !(forwards_asks_ && CanBeOvertaken(message))) {
     std::move(message).Fail(NotHere(wire.grain, last));
     return false;
   }
   last_forwarded_ = context_.options.clock->Now();
   lost_routes_.NoteForwarded(wire.grain);
-  caller_.Forward(wire.grain, wire.target_epoch, std::move(message));
+  // The flush of its sender has ended before the tell or may do so here, and the node before this one may crash.
+  const SenderStamp& sender = message.sender();
+  const Epoch& addressed = wire.target_epoch;
+  if (fence_ != nullptr && !sender.grain.kind.empty() && !addressed.IsZero() &&
+      (sender.epoch.IsZero() || locator_.HostedHere(wire.grain) == addressed)) {
+    fence_->Announce(wire.grain, addressed);
+  }
+  caller_.Forward(wire.grain, wire.target_epoch, std::move(message), from);
   return true;
 }
 

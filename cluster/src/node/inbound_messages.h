@@ -22,6 +22,7 @@
 #include <absl/functional/any_invocable.h>
 #include <absl/synchronization/mutex.h>
 
+#include "node/kept_replies.h"
 #include "node/lost_routes.h"
 #include "node/node_context.h"
 #include "quern/cluster/grain_caller.h"
@@ -37,8 +38,9 @@ StatusOr<std::unique_ptr<remoting::AsioIo>> StartIoForLanes(remoting::Network::O
 
 class InboundMessages {
  public:
-  // `caller` forwards messages. It and its `locator` must outlive this object.
-  InboundMessages(NodeContext& context, GrainCaller& caller, Locator& locator);
+  // `caller` forwards messages. All arguments must outlive this object. A client has no `fence`.
+  InboundMessages(NodeContext& context, GrainCaller& caller, Locator& locator,
+                  HomeFence* fence = nullptr);
   ~InboundMessages();
 
   // Delivers a message. `replier` is empty for a tell.
@@ -80,19 +82,28 @@ class InboundMessages {
 
   void Post(absl::AnyInvocable<void()> work) const;
   void PostInOrder(Reader& reader, absl::AnyInvocable<void()> work) const;
+  // Sets `crossed` to the earlier term of its grain's home in which a forwarder has accepted the message, if any.
   std::optional<RemoteMessage> Decode(NetworkInbox& inbox, remoting::UserMessage& wire,
-                                      Credit&& credit, remoting::Replier&& replier) const;
+                                      Credit&& credit, remoting::Replier&& replier,
+                                      uint64_t* crossed) const;
+  // Implements Decode() for an ask whose call chain ends with a ticket or a token.
+  std::optional<RemoteMessage> DecodeMarked(NetworkInbox& inbox, remoting::UserMessage& wire,
+                                            Credit credit, remoting::Replier replier,
+                                            bool continues) const;
   void Deliver(const remoting::NodeIdentity& from, const remoting::UserMessage& wire,
-               RemoteMessage message);
+               RemoteMessage message, uint64_t crossed = 0);
   void DeliverOnLane(Reader& reader, const remoting::NodeIdentity& from,
-                     const remoting::UserMessage& wire, RemoteMessage message);
+                     const remoting::UserMessage& wire, RemoteMessage message,
+                     uint64_t crossed = 0);
   std::optional<RemoteMessage> DecodeFromBatch(
       NetworkInbox& inbox, const remoting::UserMessage& ask,
       std::function<void(remoting::UserReply)> on_answer) const;
   // Takes the message, or returns the last epoch of a grain that is not here.
-  std::optional<Epoch> Offer(const remoting::UserMessage& wire, RemoteMessage& message) const;
+  std::optional<Epoch> Offer(const remoting::ProcessId& from, const remoting::UserMessage& wire,
+                             RemoteMessage& message) const;
   // Returns true if the message was forwarded, and false if it has failed.
-  bool PassOn(const remoting::UserMessage& wire, RemoteMessage message, const Epoch& last);
+  bool PassOn(const remoting::ProcessId& from, const remoting::UserMessage& wire,
+              RemoteMessage message, const Epoch& last);
   void OnFlush(const remoting::UserMessage& wire, remoting::Replier replier);
   void Notify(const remoting::NodeIdentity& sender, const remoting::UserMessage& wire);
 
@@ -101,7 +112,9 @@ class InboundMessages {
   Locator& locator_;
   const std::unique_ptr<NetworkInbox> inbox_ = NetworkInbox::For(context_.port);
   const std::unique_ptr<BatchReceiver> batches_;
-  LostRoutes lost_routes_{context_, caller_, locator_};
+  HomeFence* const fence_;
+  LostRoutes lost_routes_;
+  const std::unique_ptr<KeptReplies> kept_ = std::make_unique<KeptReplies>(context_);
   std::vector<Reader> readers_;
   bool drained_ = false;  // written under the locks of all readers
   bool forwards_asks_ = true;

@@ -1,5 +1,7 @@
 #include "node/line_driver.h"
 
+#include <algorithm>
+#include <optional>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -9,6 +11,8 @@
 #include "quern/runtime/check.h"
 #include "quern/runtime/dead_letter_hold.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/memory_pressure.h"
+#include "quern/runtime/internal/shrinking.h"
 
 namespace quern::cluster {
 namespace {
@@ -21,6 +25,15 @@ bool FoundNoHost(const Status& why) {
   return absl::IsUnavailable(why) || absl::IsAborted(why) || absl::IsDeadlineExceeded(why) ||
          absl::IsResourceExhausted(why);
 }
+
+bool HasCall(const WaitingLine& line, bool (*is_wanted)(const RemoteMessage&)) {
+  return std::ranges::any_of(line.calls_by_rank(), [&](const auto& ranked) {
+    return std::ranges::any_of(ranked.second,
+                               [&](const GrainCallPtr& call) { return is_wanted(call->message); });
+  });
+}
+
+bool IsTell(const RemoteMessage& message) { return !message.expects_reply(); }
 
 }  // namespace
 
@@ -94,7 +107,32 @@ void LineDriver::GetInLine(const GrainCallPtr& call) {
       .Fail(absl::UnavailableError("call " + call->id.ToString() + ": stopped"));
 }
 
+bool LineDriver::HasStopped(const GrainId& id) {
+  Shard& shard = shards_.Of(id);
+  absl::MutexLock lock(&shard.mutex);
+  return shard.stopped;
+}
+
+// The flush of a lost route takes seconds, in which the host of the line may have left, too.
+bool LineDriver::MayHaveLostItsHost(const WaitingLine& line) const {
+  const Location* const location = line.location();
+  return location != nullptr && !location->is_local && location->epoch.home_term == 0 &&
+         line.OldestRoute() == nullptr && !locator_.LevelOf(location->peer.process_id).has_value();
+}
+
+// After a stop, GetInLine() fails the call.
+void LineDriver::SendToLockHolder(const GrainCallPtr& call) {
+  if (HasStopped(call->id)) return GetInLine(call);
+  lock_routes_.Inspect(*call, [weak = weak_from_this(), call](const StatusOr<Location>& found) {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    self->HasStopped(call->id) ? self->GetInLine(call) : self->lock_routes_.Send(call, found);
+  });
+}
+
 void LineDriver::Wait(Shard& shard, GrainCallPtr call, GrainCallPtr* first) {
+  if (SkipsLine(call->message) && !call->needs_line) [[unlikely]]
+    return Later(Duration::zero(), [call](LineDriver& self) { self.SendToLockHolder(call); });
   const GrainId id = call->id;
   const Epoch stale = call->stale;
   auto waiting = shard.waiting.find(id);
@@ -158,10 +196,48 @@ std::function<void(StatusOr<Location>)> LineDriver::OnLocated(const GrainId& id,
     if (is_attempt && is_remote && !self->executor_.IsCallerSerialized())
       return self->EncodeAndSend(id, *location);
     if (!is_attempt) self->parked_.OnLocated();
+    if (!is_attempt && is_remote && self->AwaitsHost(id, *location, until)) return;
     self->WithLine(
         id, [&](WaitingLine& line) { line.SetLocation(*location); },
         /*on_executor=*/!is_attempt || is_remote);
   };
+}
+
+// The directory names a dead host until its eviction, and a tell would be lost with the dial. So the search of a line
+// with tells continues until a host outside the view has answered. Asks come back by themselves, but not in order.
+bool LineDriver::AwaitsHost(const GrainId& id, const Location& location, Time until) {
+  using enum OutsideHosts::State;
+  if (HasStopped(id)) return false;
+  const OutsideHosts::State state = outside_->Follow(location.peer.process_id);
+  if (state == kReached) return false;
+  bool awaits = false;
+  {
+    Shard& shard = shards_.Of(id);
+    absl::MutexLock lock(&shard.mutex);
+    const auto waiting = shard.waiting.find(id);
+    awaits = waiting != shard.waiting.end() &&
+             HasCall(waiting->second, state == kLost ? CanBeOvertaken : IsTell);
+  }
+  if (!awaits) {
+    if (state == kLost) outside_->Probe(id, location, nullptr);
+    return false;
+  }
+  const auto has_ended = std::make_shared<bool>(false);
+  const auto end = [weak = weak_from_this(), id, location, has_ended](const Status& probed) {
+    const auto self = weak.lock();
+    if (self == nullptr || std::exchange(*has_ended, true)) return;
+    if (!probed.ok()) return self->OnNotLocated(id, probed, /*until=*/Time::min());
+    self->WithLine(id, [&](WaitingLine& line) { line.SetLocation(location); });
+  };
+  const Time now = clock_.Now();
+  const Executor::TimerId timer =
+      executor_.PostAfter(std::max(SearchDeadline(until, now), now) - now,
+                          std::bind_front(end, OutsideHosts::Silence()));
+  outside_->Probe(id, location, [&executor = executor_, timer, end](const Status& probed) {
+    executor.Cancel(timer);
+    end(probed);
+  });
+  return true;
 }
 
 // Once the line has a location on another node, later calls arrive encoded.
@@ -228,7 +304,15 @@ void LineDriver::WithLine(const GrainId& id, absl::FunctionRef<void(WaitingLine&
   flushes_.ReleaseMarkers(id, line);
   if (line.location() == nullptr || line.OldestRoute() != nullptr || line.is_encoding()) return;
   locations_.Put(id, *line.location(), line.told());
+  expiry_.OnPut();
+  // The next tell must find no location of a host that is lost. Other threads locate only members.
+  if (const Location& put = *line.location();
+      on_executor && !put.is_local &&
+      outside_->Follow(put.peer.process_id) == OutsideHosts::State::kLost) {
+    locations_.Erase(id, put.epoch);
+  }
   shard.waiting.erase(waiting);
+  quern::internal::ShrinkIfSparse(shard.waiting);
 }
 
 void LineDriver::SendLine(const GrainId& id, WaitingLine& line) {
@@ -243,13 +327,19 @@ void LineDriver::SendLine(const GrainId& id, WaitingLine& line) {
   if (const auto pause = sender_->SendLine(line)) LocateAfter(*pause, id, line);
 }
 
-// If the store is unavailable, or the search has ended with the time of earlier calls, asks fail.
-// But the senders of tells cannot try again, so those that have time left stay in the line.
+// If the search has ended with the time of earlier calls, those that have more time stay in the line. If the store is
+// unavailable or the activation has failed, asks fail. But tells outlast the store, and whatever else OnActivate() finds
+// UNAVAILABLE, because their senders cannot try again.
 void LineDriver::OnNotLocated(const GrainId& id, const Status& why, Time until) {
+  if (local_ != nullptr && HasCause(why, quern::internal::ErrorCause::kNoMemory) &&
+      shards_.HasWaitingTells(id))
+    quern::internal::NoteTellsWaitForMemory(*local_);
   if (parked_.Park(id, why)) return;
   const bool lacks_store = ReasonOf(why) == Reason::kStorageUnavailable;
   const bool is_late = absl::IsUnavailable(why) && until < clock_.Now() + kLateWithin;
-  const Time kept_after = lacks_store ? Time::min() : is_late ? until : kNever;
+  const bool may_pass = lacks_store || (absl::IsUnavailable(why) && IsActivationOutcome(why));
+  const Time kept_after = may_pass ? Time::min() : is_late ? until : kNever;
+  const Time asks_kept_after = is_late && !IsActivationOutcome(why) ? until : kNever;
   WaitingLine::Calls failing;
   {
     Shard& shard = shards_.Of(id);
@@ -262,16 +352,19 @@ void LineDriver::OnNotLocated(const GrainId& id, const Status& why, Time until) 
                    [=](LineDriver& self) { self.OnNotLocated(id, why, until); });
     }
     if (is_late || lacks_store) parked_.RenewAfterOverload(line);
+    std::optional<Duration> line_pause;
     for (GrainCallPtr& call : line.TakeAll()) {
       const std::optional<Duration> pause = sender_->NextPause(*call);
-      const bool fails = call->message.expects_reply() || call->given_up <= kept_after;
+      const bool is_ask = call->message.expects_reply();
+      const bool fails = call->given_up <= (is_ask ? asks_kept_after : kept_after);
       if (!pause || (fails && call->if_active == nullptr)) {
         failing.push_back(std::move(call));
         continue;
       }
-      if (line.size() == 0) LocateAfter(*pause, id, line);
+      if (!line_pause || (is_ask && *pause < *line_pause)) line_pause = pause;
       line.Add(std::move(call));
     }
+    if (line_pause) LocateAfter(*line_pause, id, line);
     if (flushes_.CloseIfEmpty(id, line)) shard.waiting.erase(waiting);
   }
   if (FoundNoHost(why)) shards_.CountDropped(id, failing);

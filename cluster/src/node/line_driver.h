@@ -13,6 +13,9 @@
 #include "node/caller_shards.h"
 #include "node/line_encoder.h"
 #include "node/line_flushes.h"
+#include "node/location_expiry.h"
+#include "node/lock_routes.h"
+#include "node/outside_hosts.h"
 #include "node/parked_lines.h"
 
 namespace quern::cluster {
@@ -40,10 +43,16 @@ class LineDriver : public std::enable_shared_from_this<LineDriver> {
   void Wait(Shard& shard, GrainCallPtr call, GrainCallPtr* first = nullptr)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex);
   void ActivateOrLocate(const GrainId& id, Time until);
+  // Returns true if Wait() sends the message past the line.
+  bool SkipsLine(const RemoteMessage& message) const { return lock_routes_.Takes(message); }
 
  private:
   void Later(Duration pause, std::function<void(LineDriver&)> work);
   void GetInLine(const GrainCallPtr& call);
+  void SendToLockHolder(const GrainCallPtr& call);
+  bool HasStopped(const GrainId& id);
+  bool MayHaveLostItsHost(const WaitingLine& line) const;
+  bool AwaitsHost(const GrainId& id, const Location& location, Time until);
   void SendLater(const GrainId& id);
   void LocateAfter(Duration pause, const GrainId& id, WaitingLine& line);
   void ResolveAfter(Duration pause, const GrainId& id);
@@ -67,13 +76,28 @@ class LineDriver : public std::enable_shared_from_this<LineDriver> {
   const std::shared_ptr<RouteFlusher> flusher_;
   LineEncoder encoder_{network_};
   LocationCache& locations_ = sender_->locations();
+  LocationExpiry expiry_{locations_, [this](Duration pause, const auto& work) {
+                           Later(pause, [work](LineDriver&) { work(); });
+                         }};
+  const std::shared_ptr<OutsideHosts> outside_ =
+      std::make_shared<OutsideHosts>(OutsideHosts::Parts{locator_, network_, clock_, locations_});
+  const LockRoutes lock_routes_{
+      {options_.inspect, *sender_, clock_, [this](const GrainCallPtr& call) { GetInLine(call); }}};
   const LineFlushes flushes_{
       {locator_, locations_, *flusher_,
        [this](const auto& work) { Later(Duration::zero(), [work](LineDriver&) { work(); }); },
        [this](const GrainId& id, const Epoch& route, const Location& reached) {
          WithLine(id, [&](WaitingLine& line) {
            line.OnFlushed(route, reached);
-           if (line.is_paused()) LocateAfter(Duration::zero(), id, line);
+           if (line.is_paused() || (reached.epoch.IsZero() && MayHaveLostItsHost(line)))
+             LocateAfter(Duration::zero(), id, line);
+         });
+       },
+       [this](const GrainId& id, const Epoch& route) {
+         WithLine(id, [&](WaitingLine& line) {
+           line.OnNotFlushed(route);
+           if (line.location() != nullptr || line.is_paused())
+             LocateAfter(Duration::zero(), id, line);
          });
        }}};
   CallerShards shards_{

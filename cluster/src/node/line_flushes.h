@@ -23,6 +23,8 @@ class LineFlushes {
     std::function<void(std::function<void()>)> post;
     // Called on the executor with the arguments of WaitingLine::OnFlushed().
     std::function<void(const GrainId&, const Epoch& route, const Location& reached)> on_flushed;
+    // Likewise, if neither the route nor the next location has answered.
+    std::function<void(const GrainId&, const Epoch& route)> on_failed;
   };
 
   explicit LineFlushes(Parts parts) : parts_(std::move(parts)) {}
@@ -31,7 +33,7 @@ class LineFlushes {
   void Begin(const GrainId& id, const std::vector<Location>& routes, const Location* next) const {
     for (const Location& route : routes) {
       parts_.flusher.FlushGrain(id, route, std::bind_front(parts_.on_flushed, id, route.epoch),
-                                next);
+                                next, std::bind_front(parts_.on_failed, id, route.epoch));
     }
   }
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "quern/cluster/limits.h"
+#include "quern/runtime/internal/memory_pressure.h"
 #include "quern/runtime/metric_names.h"
 #include "quern/runtime/metrics.h"
 
@@ -17,6 +18,7 @@ namespace {
 // Each threshold that is reached adds 1 to the pressure.
 constexpr std::array kCpuShares = {0.25, 0.5, 0.75};
 constexpr std::array kMailboxDepths = {4.0, 16.0, 48.0};
+constexpr uint32_t kPerMemoryPressure = kCpuShares.size() + kMailboxDepths.size() + 1;
 constexpr double kMailboxDepthMax = 64;  // the metric counts no further
 // A few turns with full mailboxes are a burst, not the load of a datacenter.
 constexpr uint64_t kTurnsMin = 16;
@@ -35,6 +37,8 @@ LoadMeter::Reading LoadMeter::Read() const {
     reading.cpu += std::chrono::seconds(time.tv_sec) + std::chrono::microseconds(time.tv_usec);
   }
   for (const Metric& metric : system_.Metrics().metrics) {
+    if (metric.name == quern::internal::kMemoryPressureMetric)
+      reading.memory = static_cast<uint32_t>(metric.value);
     if (metric.name != metric_names::kMailboxDepth) continue;
     reading.turns += metric.distribution.count();
     reading.messages += metric.distribution.sum();
@@ -60,7 +64,8 @@ uint32_t LoadMeter::Percent() {
 uint32_t LoadMeter::Pressure() {
   if (system_.clock().Now() - last_.at < kLoadLifetime / 2) return pressure_;
   const auto [cpu, depth] = Measure(/*turns_min=*/1);
-  pressure_ = Reached(kCpuShares, cpu) + Reached(kMailboxDepths, depth);
+  pressure_ =
+      Reached(kCpuShares, cpu) + Reached(kMailboxDepths, depth) + kPerMemoryPressure * last_.memory;
   return pressure_;
 }
 

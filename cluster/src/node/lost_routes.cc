@@ -3,11 +3,8 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <cstring>
-#include <optional>
 #include <string>
 
-#include "directory/located.h"
 #include "node/member_list.h"
 #include "quern/cluster/node_extension.h"
 
@@ -15,8 +12,7 @@ namespace quern::cluster {
 namespace {
 
 constexpr Duration kRollCallTimeout = std::chrono::seconds(5);
-// All grains of a home that has moved wait for that roll call, so it is short and is not repeated.
-constexpr Duration kNewHomeRollCallTimeout = std::chrono::seconds(3);
+constexpr Duration kMemberListTimeout = std::chrono::seconds(3);
 // A former holder may be unable to evict a member, so it gets only so many leases for that.
 constexpr int kFormerHolderLeases = 2;
 // A roll call that has failed ends this much later, so that the routes of a process share the next one.
@@ -26,11 +22,6 @@ constexpr size_t kRollCallsKept = 64;
 constexpr size_t kGrainFilterBytes = 4096;
 
 }  // namespace
-
-bool HasNewHome(const NodeOptions& options, const GrainId& id) {
-  return options.extension != nullptr && options.extension->HasNewHome() &&
-         options.extension->KnownTerm(id) != std::optional<uint64_t>(0);
-}
 
 void LostRoutes::Grains::Add(const GrainId& id) {
   bits.resize(kGrainFilterBytes);
@@ -44,9 +35,11 @@ bool LostRoutes::Grains::MayContain(const GrainId& id) const {
   return !bits.empty() && (bits[hash / 8 % bits.size()] & 1 << hash % 8) != 0;
 }
 
-LostRoutes::LostRoutes(NodeContext& context, GrainCaller& caller, Locator& locator)
+LostRoutes::LostRoutes(NodeContext& context, GrainCaller& caller, Locator& locator,
+                       HomeFence* fence)
     : context_(context),
       caller_(caller),
+      fence_(fence),
       flusher_(std::make_shared<RouteFlusher>(locator, *context.network, *context.scoped_io,
                                               *context.options.clock)) {}
 
@@ -89,33 +82,11 @@ void LostRoutes::Flush(const GrainId& id, const Location& route, Done done) {
   });
 }
 
-LostRoutes::Located LostRoutes::WithFormerHolders(const GrainId& id, Located done) {
-  NodeExtension* const extension = context_.options.extension.get();
-  if (extension == nullptr) return done;
-  return [this, extension, id, done = std::move(done)](StatusOr<Location> found) {
-    if (!found.ok() || found->epoch.home_term == 0) return done(std::move(found));
-    const uint64_t term = found->epoch.home_term;
-    const NodeExtension::FormerHolders holders = extension->FormerHoldersOf(term);
-    if (holders.datacenters.empty()) return done(std::move(found));
-    AfterRollCall(id, {.term = term}, [this, id, done, found, base = holders.base_term](bool) {
-      done(WithForwarders(id, *found, base));
-    });
-  };
-}
-
-// Their routes get epochs below those of all activations, so that a flush covers all that they forward. Each
-// process has its own, the same on all nodes, so that two forwarders never wait for each other.
-Location LostRoutes::WithForwarders(const GrainId& id, Location location, uint64_t base_term) {
-  std::vector<Location> hosts = internal::ForwardersOf(location);
-  for (const auto& [member, grains] : roll_calls_[{.term = location.epoch.home_term}].forwarders) {
-    if (!grains.MayContain(id)) continue;
-    Epoch epoch{.home_term = base_term};
-    std::memcpy(&epoch.view_version, member.process_id.data(), sizeof(uint64_t));
-    std::memcpy(&epoch.counter, member.process_id.data() + sizeof(uint64_t), sizeof(uint64_t));
-    hosts.push_back({.peer = member, .epoch = epoch});
-  }
-  internal::SetForwarders(hosts, &location);
-  return location;
+void LostRoutes::FlushForwarder(const GrainId& id, const Location& host,
+                                GrainCaller::Flushed done) {
+  if (host.peer.process_id == context_.process_id)
+    return caller_.Flush(id, host.epoch, std::move(done));
+  flusher_->FlushGrain(id, host, std::move(done));
 }
 
 void LostRoutes::AfterRollCall(const GrainId& id, const Roll& roll, Done done) {
@@ -126,43 +97,62 @@ void LostRoutes::AfterRollCall(const GrainId& id, const Roll& roll, Done done) {
 }
 
 void LostRoutes::CallTheRoll(const GrainId& id, const Roll& roll) {
-  roll_calls_[roll].open = 1;
-  if (roll.has_lost()) AskMembers(id, roll, *context_.view, /*must_answer=*/true);
+  RollCall& roll_call = roll_calls_[roll];
+  roll_call.open = 1;
+  roll_call.grain = id;
+  AskMembers(id, roll, *context_.view, /*floor=*/0);
   if (roll.term != 0) {
     const auto holders = context_.options.extension->FormerHoldersOf(roll.term);
-    for (const std::string& datacenter : holders.datacenters) AskFormerHolder(id, roll, datacenter);
+    for (const auto& holder : holders.value_or(std::vector<NodeExtension::FormerHolder>())) {
+      if (holder.next_term <= roll.term || fence_->IsSealed(holder.next_term)) continue;
+      roll_call.barred_before = std::max(roll_call.barred_before, holder.next_term);
+      AskFormerHolder(id, roll, holder);
+    }
   }
   CountAnswer(roll);
 }
 
-// A datacenter that cannot be reached is left out, or no home could fail over.
+// A datacenter that cannot be reached is given up at once, or no home could fail over.
 void LostRoutes::AskFormerHolder(const GrainId& id, const Roll& roll,
-                                 const std::string& datacenter) {
+                                 const NodeExtension::FormerHolder& holder) {
+  if (holder.is_unreachable) return GiveUp(roll, holder);
   const Time now = context_.options.clock->Now();
   const Time later = TimeAfter(now, kFormerHolderLeases * context_.options.lease.length);
-  const bool must_answer =
-      roll.has_lost() && now < awaited_until_.try_emplace(roll, later).first->second;
+  const bool must_answer = now < awaited_until_.try_emplace(roll, later).first->second;
   const auto on_members = [=, this](const StatusOr<remoting::SystemBody>& answer) {
     const StatusOr<ViewPtr> view = ReadMembers(answer);
-    if (view.ok() && *view != nullptr) AskMembers(id, roll, **view, must_answer);
+    if (view.ok() && *view != nullptr) {
+      AskMembers(id, roll, **view, must_answer ? 0 : holder.next_term);
+    } else {
+      GiveUp(roll, holder);
+    }
     CountAnswer(roll);
   };
   ++roll_calls_[roll].open;
-  context_.options.extension->CallDatacenter(
-      datacenter, MembersRequestFor(nullptr), TimeAfter(now, kNewHomeRollCallTimeout),
-      context_.scoped_io->Wrap<StatusOr<remoting::SystemBody>>(on_members));
+  fence_->FetchMembers(holder, TimeAfter(now, kMemberListTimeout), on_members);
+}
+
+// A lower floor than its next term does not keep a holder out of the next roll call, which must not fail again.
+void LostRoutes::GiveUp(const Roll& roll, const NodeExtension::FormerHolder& holder) {
+  if (holder.floor == holder.next_term || !fence_->IsSealed(holder.floor))
+    NoteSilence(roll, holder.floor);
+}
+
+// The roll is called again in any case, because members may forward more until they have the floor.
+void LostRoutes::NoteSilence(const Roll& roll, uint64_t floor) {
+  RollCall& roll_call = roll_calls_[roll];
+  roll_call.has_failed = true;
+  roll_call.floor = std::max(roll_call.floor, floor);
 }
 
 // The question names the grain, because a client may be permitted to call no other.
-void LostRoutes::AskMembers(const GrainId& id, const Roll& roll, const View& view,
-                            bool must_answer) {
-  const Duration timeout = roll.has_lost() ? kRollCallTimeout : kNewHomeRollCallTimeout;
+void LostRoutes::AskMembers(const GrainId& id, const Roll& roll, const View& view, uint64_t floor) {
   roll_calls_[roll].open += view.members.size();
   for (const Member& member : view.members) {
     const auto on_answer = context_.scoped_io->Wrap<remoting::UserReply>(
-        [this, roll, must_answer, peer = member.peer()](const remoting::UserReply& reply) {
+        [this, roll, floor, peer = member.peer()](const remoting::UserReply& reply) {
           RollCall& roll_call = roll_calls_[roll];
-          roll_call.has_failed |= must_answer && NeedsAnotherFlush(reply);
+          if (NeedsAnotherFlush(reply)) NoteSilence(roll, floor);
           if (reply.status.ok() && !reply.body.empty())
             roll_call.forwarders.emplace_back(peer, Grains{reply.body});
           CountAnswer(roll);
@@ -173,7 +163,7 @@ void LostRoutes::AskMembers(const GrainId& id, const Roll& roll, const View& vie
     }
     remoting::UserMessage question =
         AboutLostRoute(kFlushRollCallType, id, {.peer = {"", roll.lost}, .epoch = {}});
-    question.deadline = TimeAfter(context_.options.clock->Now(), timeout);
+    question.deadline = TimeAfter(context_.options.clock->Now(), kRollCallTimeout);
     context_.network->Ask(member.peer(), std::move(question), on_answer);
   }
 }
@@ -181,8 +171,17 @@ void LostRoutes::AskMembers(const GrainId& id, const Roll& roll, const View& vie
 void LostRoutes::CountAnswer(const Roll& roll) {
   RollCall& roll_call = roll_calls_[roll];
   if (--roll_call.open != 0) return;
-  if (!roll_call.has_failed) return End(roll);
+  if (!roll_call.has_failed) return roll_call.barred_before == 0 ? End(roll) : BarAndAskAgain(roll);
+  if (roll_call.floor != 0) return fence_->Seal(roll_call.floor, [this, roll] { End(roll); });
   context_.scoped_io->PostAfter(kRollCallPause, [this, roll] { End(roll); });
+}
+
+void LostRoutes::BarAndAskAgain(const Roll& roll) {
+  fence_->Bar(roll.lost, std::exchange(roll_calls_[roll].barred_before, 0), [this, roll] {
+    roll_calls_[roll].open = 1;
+    AskMembers(roll_calls_[roll].grain, roll, *context_.view, /*floor=*/0);
+    CountAnswer(roll);
+  });
 }
 
 void LostRoutes::End(const Roll& roll) {
@@ -206,11 +205,7 @@ void LostRoutes::FlushForwarders(const GrainId& id, const Roll& roll, const Epoc
   for (const auto& [member, grains] : roll_calls_[roll].forwarders) {
     if (!grains.MayContain(id)) continue;
     ++*open;
-    if (member.process_id == context_.process_id) {
-      caller_.Flush(id, route, count);
-    } else {
-      flusher_->FlushGrain(id, {.peer = member, .epoch = route}, count);
-    }
+    FlushForwarder(id, {.peer = member, .epoch = route}, count);
   }
   count({});
 }

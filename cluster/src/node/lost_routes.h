@@ -5,8 +5,9 @@
 // has left the view. Each then names the grains whose messages it has lately forwarded itself, and those members are
 // flushed in place of the lost one. The answers serve all routes of the process.
 //
-// After the move of a home, forwarders may be in its former holder. So its members take part in that roll call, and
-// each node of the new holder calls their roll once before it hands out a location in the new term. Executor only.
+// After the move of a home, forwarders may be in its former holders. So their members take part in that roll call.
+// If one is given up, the HomeFence refuses what they forward from then on. No member here closes the connections of
+// a lost process there, so the HomeFence bars that, and the members are asked once more. Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_LOST_ROUTES_H_
 #define QUERN_CLUSTER_SRC_NODE_LOST_ROUTES_H_
@@ -23,27 +24,23 @@
 #include <utility>
 #include <vector>
 
+#include "node/home_fence.h"
 #include "node/node_context.h"
 #include "node/route_flush.h"
 
 namespace quern::cluster {
 
-// Returns true if the grain's location may need LostRoutes::WithFormerHolders(). Thread-safe.
-bool HasNewHome(const NodeOptions& options, const GrainId& id);
-
 class LostRoutes {
  public:
   using Done = std::function<void(bool is_flushed)>;
 
-  LostRoutes(NodeContext& context, GrainCaller& caller, Locator& locator);
+  LostRoutes(NodeContext& context, GrainCaller& caller, Locator& locator, HomeFence* fence);
 
   // Implements Locator::FlushLost().
   void Flush(const GrainId& id, const Location& route, Done done);
 
-  // Returns a function that passes a location in this cluster on to `done`, with the forwarders in former holders
-  // of its home. It must be called on the executor.
-  using Located = std::function<void(StatusOr<Location>)>;
-  Located WithFormerHolders(const GrainId& id, Located done);
+  // Flushes a member that forwards for an activation. It may be this node.
+  void FlushForwarder(const GrainId& id, const Location& host, GrainCaller::Flushed done);
 
   // Answers a kFlushForType or a kFlushRollCallType.
   void OnRequest(const remoting::UserMessage& wire, remoting::Replier replier);
@@ -65,16 +62,18 @@ class LostRoutes {
 
   // The subject of a roll call.
   struct Roll {
-    remoting::ProcessId lost{};  // zeros: none, and this cluster is not asked
-    uint64_t term = 0;           // the former holders of its home are asked; 0: none
+    remoting::ProcessId lost{};
+    uint64_t term = 0;  // the former holders of its home are asked; 0: none
 
-    bool has_lost() const { return lost != remoting::ProcessId{}; }
     auto operator<=>(const Roll&) const = default;
   };
 
   struct RollCall {
     size_t open = 0;  // answers
     bool has_failed = false;
+    uint64_t floor = 0;          // the home needs it, because a former holder was given up
+    uint64_t barred_before = 0;  // the term for the bar of the lost process, until that is set
+    GrainId grain;               // that the questions name
     std::vector<std::pair<remoting::PeerAddress, Grains>> forwarders;
     std::vector<Done> waiting;
   };
@@ -83,15 +82,19 @@ class LostRoutes {
   void AgeLater();
   void AfterRollCall(const GrainId& id, const Roll& roll, Done done);
   void CallTheRoll(const GrainId& id, const Roll& roll);
-  void AskFormerHolder(const GrainId& id, const Roll& roll, const std::string& datacenter);
-  void AskMembers(const GrainId& id, const Roll& roll, const View& view, bool must_answer);
+  void AskFormerHolder(const GrainId& id, const Roll& roll,
+                       const NodeExtension::FormerHolder& holder);
+  void AskMembers(const GrainId& id, const Roll& roll, const View& view, uint64_t floor);
+  void NoteSilence(const Roll& roll, uint64_t floor);
+  void GiveUp(const Roll& roll, const NodeExtension::FormerHolder& holder);
   void CountAnswer(const Roll& roll);
+  void BarAndAskAgain(const Roll& roll);
   void End(const Roll& roll);
   void FlushForwarders(const GrainId& id, const Roll& roll, const Epoch& route, const Done& done);
-  Location WithForwarders(const GrainId& id, Location location, uint64_t base_term);
 
   NodeContext& context_;
   GrainCaller& caller_;
+  HomeFence* const fence_;  // null in a client, which knows no homes
   const std::shared_ptr<RouteFlusher> flusher_;
   std::set<remoting::ProcessId> lingering_;
   std::map<Roll, RollCall> roll_calls_;

@@ -9,6 +9,7 @@
 #include "node/route_flush.h"
 #include "node/self_description.h"
 #include "quern/cluster/actor_address.h"
+#include "quern/cluster/internal/locations_max.h"
 #include "quern/cluster/network_host.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/run_and_wait.h"
@@ -138,9 +139,11 @@ Status NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   context_.port.SetProcessAddress(ActorAddress{{address, context_.process_id}, ""}.ToString());
   placer_ = NewWorkerPlacer(context_);
   caller_ = std::make_unique<GrainCaller>(
-      GrainCaller::Options{.sender_flush = options_.lease.length, .inspect = &inspect_}, locator(),
-      *context_.network, &context_.port, executor(), *options_.clock);
-  receiver_ = std::make_unique<InboundMessages>(context_, *caller_, locator());
+      GrainCaller::Options{.locations_max = internal::LocationsMaxOf(system_),
+                           .sender_flush = options_.lease.length,
+                           .inspect = &inspect_},
+      locator(), *context_.network, &context_.port, executor(), *options_.clock);
+  receiver_ = std::make_unique<InboundMessages>(context_, *caller_, locator(), &home_fence_);
   actors_ = std::make_unique<RemoteActors>(context_);
   router_ = std::make_unique<MemberRouter>(
       context_, *caller_, *actors_, std::bind_front(&NodeImpl::OnDeactivated, this), directory_);
@@ -181,6 +184,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   views_.SetStoreId(store.id);
   protocol_port_ = std::make_unique<ProtocolPort>(
       context_, system_, [this](uint64_t at_least) { membership_->OnHigherVersion(at_least); });
+  protocol_port_->SetLostRoutes(&receiver_->lost_routes());
   directory_ = std::make_unique<GrainDirectory>(DirectoryOptionsFrom(context_, placer_->local()),
                                                 executor(), *options_.clock, *options_.random,
                                                 *options_.logger, protocol_port_.get());
@@ -328,6 +332,7 @@ void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
   }
   gossip_.OnView();
   upgrade_step_->OnView();  // before grains are activated
+  home_fence_.OnView();
   directory_->OnView(view, continuous);
   relocator_->OnView(previous.get());
   locks_->OnView(view);
@@ -407,7 +412,7 @@ void NodeImpl::Locate(const GrainId& id, const Epoch& stale, Time deadline,
 void NodeImpl::LocateInCluster(const GrainId& id, const Epoch& stale, Time deadline,
                                std::function<void(StatusOr<Location>)> done) {
   if (!directory_) return done(absl::UnavailableError("locate " + id.ToString() + ": not joined"));
-  directory_->Locate(id, stale, deadline, WithFormerHolders(id, std::move(done)));
+  directory_->Locate(id, stale, deadline, home_fence_.WithFormerHolders(id, std::move(done)));
 }
 
 // The report lets the next activation begin, whose messages must not overtake those of this one.
@@ -416,13 +421,15 @@ void NodeImpl::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   receiver_->OnDeactivated(id, epoch);
   leave_->OnDeactivated();
   const auto report = [this, id, epoch] {
-    if (directory_ == nullptr) return;
-    if (caller_->HasWaiting(id)) directory_->AnnounceForwarding(id);
     directory_->OnDeactivated(id, epoch);
     relocator_->OnDeactivated(id, epoch);
   };
+  const auto announce = [this, id, report] {
+    if (directory_ == nullptr) return;
+    caller_->HasWaiting(id) ? directory_->AnnounceForwarding(id, report) : report();
+  };
   const bool is_stale = context_.fence.IsUp() || !relocator_->HasLeaseOf(epoch.home_term);
-  is_stale ? report() : caller_->FlushTellsOf(id, epoch, report);
+  is_stale ? announce() : caller_->FlushTellsOf(id, epoch, announce);
 }
 
 void NodeImpl::OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::UserMessage& message,
@@ -456,7 +463,7 @@ void NodeImpl::OnSystemMessage(const remoting::NodeIdentity& from, remoting::Sys
     if (reply) reply(allowed);
     return;
   }
-  if (TakeNotice(from, body, reply, *caller_)) return;
+  if (TakeNotice(from, body, reply, *caller_) || home_fence_.OnMessage(from, body, reply)) return;
   if (RemoteActors::Handles(body.type)) return actors_->OnMessage(from, body, reply);
   if (from.role == remoting::NodeRole::kNode && NodeLocks::Handles(body.type))
     return locks_->OnMessage(body, reply);

@@ -71,8 +71,9 @@ class NodeImpl : public Node,
   // Locator; thread-safe
   bool TryActivateHere(const GrainId& id, Time deadline,
                        GrainDirectory::LocateDone&& done) override {
-    return !HasNewHome(options_, id) && placer_->TryPlace(id, deadline, std::move(done));
+    return home_fence_.IsSettled(id) && placer_->TryPlace(id, deadline, std::move(done));
   }
+  bool AdmitsForwarded(uint64_t term) override { return home_fence_.Admits(term); }
 
   // ---- Everything below: executor only
 
@@ -95,13 +96,10 @@ class NodeImpl : public Node,
   bool MayFindHostsBelow(uint32_t level) override {
     return options_.extension != nullptr && options_.extension->MayFindHostsBelow(level);
   }
+  // Without the lease of its home, the next holder may have asked for forwarders already.
   Epoch HostedHere(const GrainId& id) override {
-    return directory_ == nullptr ? Epoch() : directory_->HostedEpoch(id);
-  }
-
-  GrainDirectory::LocateDone WithFormerHolders(const GrainId& id, GrainDirectory::LocateDone done) {
-    if (receiver_ == nullptr) return done;
-    return receiver_->lost_routes().WithFormerHolders(id, std::move(done));
+    const Epoch epoch = directory_ == nullptr ? Epoch() : directory_->HostedEpoch(id);
+    return epoch.IsZero() || relocator_->HasLeaseOf(epoch.home_term) ? epoch : Epoch();
   }
 
   // NodeInterior
@@ -109,7 +107,7 @@ class NodeImpl : public Node,
                        std::function<void(StatusOr<Location>)> done) override;
   void InspectInCluster(const GrainId& id, Time deadline,
                         std::function<void(StatusOr<Location>)> done) override {
-    router_->InspectInCluster(id, deadline, WithFormerHolders(id, std::move(done)));
+    router_->InspectInCluster(id, deadline, home_fence_.WithFormerHolders(id, std::move(done)));
   }
   Explanation ExplainInCluster(const GrainId& id, const Location* where) override {
     return directory_->Explain(id, where);
@@ -226,6 +224,7 @@ class NodeImpl : public Node,
   std::unique_ptr<MemberRouter> router_;  // thread-safe
   std::unique_ptr<ProtocolPort> protocol_port_;
   std::unique_ptr<GrainDirectory> directory_;
+  HomeFence home_fence_{context_, directory_};
   std::unique_ptr<Relocator> relocator_;
   std::unique_ptr<NodeLocks> locks_;
   std::optional<Retirement> retirement_;

@@ -7,6 +7,7 @@
 
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/internal/found_eager_notes.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/lifecycle_events.h"
@@ -40,8 +41,9 @@ class Relocator::Keeper final : public quern::internal::NameKeeper {
             std::function<void(bool)> done) override {
     if (is_new && !takes_new_) return done(false);
     io_->PostUnguarded([&to = relocator_, id, epoch, done = std::move(done)] {
-      quern::internal::IsNamedKind(id.kind) ? to.KeepName(id, epoch, done)
-                                            : to.KeepGrain(id, epoch, done);
+      quern::internal::IsNamedKind(id.kind)
+          ? to.KeepName(id, epoch, done)
+          : to.heir_.WhenReady([=, &to] { to.KeepGrain(id, epoch, done); });
     });
   }
   void Release(const GrainId& id) override {
@@ -80,6 +82,8 @@ Relocator::Relocator(NodeContext& context, System& system, GrainDirectory& direc
 void Relocator::OnView(const View* before) {
   report_.OnView(before, *context_.view, context_.process_id);
   lists_.OnView(context_.view);  // also with disable_relocation: the lists are those of others
+  if (before != nullptr && !context_.options.disable_relocation)
+    heir_.OnView(*before, *context_.view);
   catalog_.OnView(*context_.view);
 }
 
@@ -192,7 +196,17 @@ void Relocator::KeepGrain(const GrainId& id, const Epoch& epoch,
   EagerList* const list = IsEager(id) ? lists_.Of(epoch.home_term) : nullptr;
   if (list == nullptr) return done(false);
   WatchFailures();
-  list->AddNow(id, [done] { done(true); });
+  if (!list->IsReserved(id)) return list->AddNow(id, [done] { done(true); });
+  // A read may be stale. But the last host of this grain has been gone since before its eviction.
+  list->AddNow(id, [this, id, epoch, done] {
+    using namespace quern::internal;
+    const auto read = [this, id, epoch, done](bool exists) {
+      if (exists) system_.Service<FoundEagerNotes>().Add(id, epoch);
+      done(true);
+    };
+    system_.Service<StoredKeys>().Exists({DerivedKind(kEagerNotePrefix, id.kind), id.key},
+                                         records_.Posted(read));
+  });
 }
 
 void Relocator::OnHosted(const GrainId& id) {

@@ -22,6 +22,7 @@
 #include "quern/cluster/node_extension.h"
 #include "quern/runtime/event_stream.h"
 #include "relocation/catalog_restorer.h"
+#include "relocation/eager_heir.h"
 #include "relocation/eager_lists.h"
 
 namespace quern::cluster {
@@ -106,6 +107,7 @@ class Relocator final : public HomeObserver {
   const uint64_t store_id_;
   const EagerRecords records_;
   EagerLists lists_;
+  EagerHeir heir_{records_, context_.process_id, lists_};
   CatalogRestorer catalog_;
   std::unordered_map<GrainId, MoveCause, GrainIdHash> moving_;  // have been told to end
   std::map<std::string, size_t> handing_over_;                  // by kind

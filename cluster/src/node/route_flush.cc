@@ -1,5 +1,6 @@
 #include "node/route_flush.h"
 
+#include <charconv>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -17,7 +18,9 @@ namespace {
 // A flush may wait behind a long backlog. The loss of its connection ends it earlier.
 constexpr Duration kFlushTimeout = std::chrono::minutes(10);
 constexpr Duration kFlushCreditPause = std::chrono::milliseconds(20);
-constexpr support::Backoff kLostFlushBackoff(kFlushCreditPause, std::chrono::milliseconds(250));
+constexpr Duration kLostFlushPauseMax = std::chrono::milliseconds(250);
+constexpr support::Backoff kLostFlushBackoff(kFlushCreditPause, kLostFlushPauseMax);
+constexpr std::string_view kCrossedTermMark = "(term)";
 
 Location ReachedBy(const remoting::UserReply& reply, const Location& route,
                    const remoting::ProcessId& self) {
@@ -37,6 +40,19 @@ remoting::UserMessage AboutLostRoute(std::string_view type, const GrainId& id,
   return ask;
 }
 
+std::string CrossedTermEntry(uint64_t term) {
+  return std::string(kCrossedTermMark) + std::to_string(term);
+}
+
+uint64_t TakeCrossedTermEntry(std::vector<std::string>& chain) {
+  const std::string& last = chain.back();
+  if (!last.starts_with(kCrossedTermMark)) return 0;
+  uint64_t term = 0;
+  std::from_chars(last.data() + kCrossedTermMark.size(), last.data() + last.size(), term);
+  chain.pop_back();
+  return term;
+}
+
 bool NeedsAnotherFlush(const remoting::UserReply& reply) {
   const Status& status = reply.status;
   if (status.ok()) return false;
@@ -46,7 +62,7 @@ bool NeedsAnotherFlush(const remoting::UserReply& reply) {
 
 // The gateway of another datacenter may name this process as a forwarder. Its own line keeps that order.
 void RouteFlusher::FlushGrain(const GrainId& id, const Location& route, GrainCaller::Flushed done,
-                              const Location* next) {
+                              const Location* next, std::function<void()> failed) {
   if (route.peer.process_id == network_.identity().process_id) {
     return executor_.Post([weak = weak_from_this(), done = std::move(done)] {
       if (const auto self = weak.lock()) done({});
@@ -55,7 +71,8 @@ void RouteFlusher::FlushGrain(const GrainId& id, const Location& route, GrainCal
   Flush flush{.ask = {.grain = id, .target_epoch = route.epoch},
               .route = route,
               .next = {},
-              .done = std::move(done)};
+              .done = std::move(done),
+              .failed = std::move(failed)};
   if (next != nullptr && !next->is_local) flush.next = next->peer;
   Send(std::make_shared<Flush>(std::move(flush)));
 }
@@ -117,7 +134,11 @@ void RouteFlusher::OnFlushReply(const FlushPtr& flush, const remoting::UserReply
 }
 
 void RouteFlusher::OnReplyOfNext(const FlushPtr& flush, const remoting::UserReply& reply) {
-  reply.from_peer ? OnLostFlushed(flush, !NeedsAnotherFlush(reply)) : FlushLost(flush);
+  if (reply.from_peer) return OnLostFlushed(flush, !NeedsAnotherFlush(reply));
+  if (stopped_ || !flush->failed) return FlushLost(flush);
+  executor_.PostAfter(kLostFlushPauseMax, [weak = weak_from_this(), flush] {
+    if (const auto self = weak.lock()) flush->failed();
+  });
 }
 
 void RouteFlusher::FlushLost(const FlushPtr& flush) {
@@ -150,7 +171,9 @@ bool TakeNotice(const remoting::NodeIdentity& from, const remoting::SystemBody& 
   if (from.role != remoting::NodeRole::kNode) return false;
   if (body.type == v1::GrainsGone::descriptor()->full_name()) {
     caller.OnGrainsGone(from.process_id);
-    if (reply) reply(body);
+    v1::GrainsGone answer;
+    answer.set_claims_replies(true);
+    if (reply) reply(Pack(answer));
     return true;
   }
   if (body.type != v1::GrainForwarded::descriptor()->full_name()) return false;

@@ -7,9 +7,12 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "quern/cluster/grain_caller.h"
 #include "quern/cluster/location_cache.h"
@@ -39,6 +42,21 @@ bool NeedsAnotherFlush(const remoting::UserReply& reply);
 // Such an ask is forwarded like a tell. Older versions take the entry for an asker, which is harmless.
 inline constexpr std::string_view kAskerContinues = "(continues)";
 
+// A message that is forwarded into a later term of its grain's home has the term in which it was accepted at the end
+// of its call chain, before kAskerContinues (home_fence.h). Older versions take that entry for an asker, too.
+std::string CrossedTermEntry(uint64_t term);
+// Removes that entry and returns its term, or returns 0.
+uint64_t TakeCrossedTermEntry(std::vector<std::string>& chain);
+inline uint64_t TakeCrossedTerm(std::vector<std::string>& chain) {
+  return chain.empty() ? 0 : TakeCrossedTermEntry(chain);
+}
+
+// Stands for the term in a tell that has lost its sender's epoch, and stays within its term.
+inline constexpr uint64_t kNoTermCrossed = UINT64_MAX;
+// Replaces the id of such a tell's sender, which means nothing in other processes. It distinguishes such tells from those of stateless
+// workers, which never have an epoch, and from those of older forwarders, which flush nothing before they leave.
+inline constexpr uint64_t kSenderWithoutEpoch = UINT64_MAX;
+
 // The kind of a GrainId that stands for a remote actor begins with this. The key is its address.
 inline constexpr char kActorTargetMark = '@';
 
@@ -49,9 +67,10 @@ class RouteFlusher : public std::enable_shared_from_this<RouteFlusher> {
 
   // Call `done` on the executor, unless this object is gone. It gets an empty Location unless the node has answered.
   // The flush of a grain is repeated until it does, or until Locator::FlushLost() succeeds. If `next`, a later
-  // location of the grain, is in another cluster, that is asked instead of the Locator.
+  // location of the grain, is in another cluster, that is asked instead of the Locator. If it does not answer either,
+  // `failed` is called instead of `done`.
   void FlushGrain(const GrainId& id, const Location& route, GrainCaller::Flushed done,
-                  const Location* next = nullptr);
+                  const Location* next = nullptr, std::function<void()> failed = nullptr);
   void FlushActor(const GrainId& target, GrainCaller::Flushed done);
 
   // Gives up each flush that fails from now on.
@@ -63,6 +82,7 @@ class RouteFlusher : public std::enable_shared_from_this<RouteFlusher> {
     Location route;
     std::optional<remoting::PeerAddress> next;
     GrainCaller::Flushed done;
+    std::function<void()> failed{};
     int64_t retries = 0;
   };
   using FlushPtr = std::shared_ptr<Flush>;  // its callbacks must be copyable

@@ -154,6 +154,11 @@ void WaitingLine::OnFlushed(const Epoch& route, const Location& reached) {
   if (routes_.empty()) RaiseRanks();
 }
 
+void WaitingLine::OnNotFlushed(const Epoch& route) {
+  if (const auto found = routes_.find(route); found != routes_.end())
+    found->second.is_flushing = false;
+}
+
 // The calls that have waited for a flush now take the rank that Add() would give them. Otherwise tells
 // that arrive later for an activation that has ended here would overtake them.
 void WaitingLine::RaiseRanks() {

@@ -84,6 +84,8 @@ class WaitingLine {
   std::vector<Location> BeginFlushes();
   // `reached` is where the messages of that route have arrived. It replaces an older location().
   void OnFlushed(const Epoch& route, const Location& reached);
+  // Makes BeginFlushes() return that route again.
+  void OnNotFlushed(const Epoch& route);
   // Returns the route with the lowest epoch that is not flushed, or null. Routes that this node has used come first,
   // because the directory names the others again.
   const Location* OldestRoute() const;

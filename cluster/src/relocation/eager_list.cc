@@ -1,6 +1,7 @@
 #include "relocation/eager_list.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "quern/cluster/internal/typed_records.h"
@@ -9,7 +10,8 @@
 namespace quern::cluster {
 namespace {
 
-constexpr size_t kSmallPartBytesMax = size_t{8} << 10;
+constexpr size_t kSmallPartBytesMax = size_t{16} << 10;
+constexpr Duration kReservationLasts = std::chrono::seconds(10);
 
 size_t BytesOf(const GrainId& id) {
   constexpr size_t kFieldBytesMax = 9;
@@ -25,7 +27,18 @@ EagerList::EagerList(EagerRecords records, const remoting::ProcessId& self, uint
       may_write_(std::move(may_write)),
       host_{.key = records_.HostKey(self)} {}
 
+void EagerList::Add(const GrainId& id) {
+  reserved_.erase(id);
+  AddTo(id, kEagerRecordBytesMax);
+}
+
+// A reservation is in each version of its part, because that part was new.
 void EagerList::AddNow(const GrainId& id, std::function<void()> done) {
+  if (reserved_.erase(id) > 0) {
+    Part& part = *part_of_[id];
+    if (part.revision != 0 && host_.revision != 0) return done();
+    return (part.revision == 0 ? part.await_this : host_.await_this).push_back(std::move(done));
+  }
   AddTo(id, kSmallPartBytesMax);
   Part& part = *part_of_[id];
   part.await_next.push_back(std::move(done));
@@ -33,25 +46,54 @@ void EagerList::AddNow(const GrainId& id, std::function<void()> done) {
   Flush();
 }
 
+void EagerList::Reserve(std::vector<GrainId> grains) {
+  std::erase_if(grains, [this](const GrainId& id) { return part_of_.contains(id); });
+  const size_t limit = std::min(kEagerRecordBytesMax, records_.plane().value_bytes_max());
+  Part* part = nullptr;
+  for (const GrainId& id : grains) {
+    if (!reserved_.insert(id).second) continue;
+    if (part == nullptr || part->bytes + BytesOf(id) > limit) part = &NewPart(limit);
+    Insert(id, *part);
+  }
+  Flush();
+  records_.After(kReservationLasts, [this, grains = std::move(grains)] {
+    for (const GrainId& id : grains) {
+      if (IsReserved(id)) Remove(id);
+    }
+  });
+}
+
 void EagerList::AddTo(const GrainId& id, size_t part_bytes_max) {
-  if (Contains(id)) return;
-  if (parts_.empty()) Changed(host_);
+  if (part_of_.contains(id)) return;
   const size_t limit = std::min(part_bytes_max, records_.plane().value_bytes_max());
-  auto part = std::ranges::find_if(parts_, [&](const Part& one) {
+  const auto part = std::ranges::find_if(parts_, [&](const Part& one) {
     return one.bytes_max == limit && one.bytes + BytesOf(id) <= limit;
+  });
+  Insert(id, part == parts_.end() ? NewPart(limit) : *part);
+}
+
+EagerList::Part& EagerList::NewPart(size_t bytes_max) {
+  if (parts_.empty()) Changed(host_);
+  auto part = std::ranges::find_if(parts_, [](const Part& one) {
+    return one.grains.empty() && one.revision == 0 && !one.writing;
   });
   if (part == parts_.end()) {
     const std::string number = std::to_string(parts_.size());
     part = parts_.insert(part, Part{{.key = records_.PartsPrefix(host_.key) + "." + number}});
-    part->bytes_max = limit;
   }
-  part->grains.insert(id);
-  part->bytes += BytesOf(id);
-  part_of_[id] = &*part;
-  Changed(*part);
+  part->bytes_max = bytes_max;
+  return *part;
+}
+
+void EagerList::Insert(const GrainId& id, Part& part) {
+  part.grains.insert(id);
+  part.bytes += BytesOf(id);
+  part_of_[id] = &part;
+  Changed(part);
 }
 
 void EagerList::Remove(const GrainId& id) {
+  reserved_.erase(id);
   const auto found = part_of_.extract(id);
   if (found.empty()) return;
   Part& part = *found.mapped();

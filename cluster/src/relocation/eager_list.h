@@ -29,12 +29,17 @@ class EagerList {
   EagerList(EagerRecords records, const remoting::ProcessId& self, uint64_t incarnation,
             std::function<bool()> may_write);
 
-  void Add(const GrainId& id) { AddTo(id, kEagerRecordBytesMax); }
+  void Add(const GrainId& id);
   // Like Add(), but writes at once, and calls `done` when the grain is in the stored list. Such grains
   // are kept in small parts, because each of them may cost a write.
   void AddNow(const GrainId& id, std::function<void()> done);
   void Remove(const GrainId& id);
-  bool Contains(const GrainId& id) const { return part_of_.contains(id); }
+  bool Contains(const GrainId& id) const { return part_of_.contains(id) && !IsReserved(id); }
+
+  // Lists grains that may arrive soon, so that their AddNow() needs no write. Grains that have not
+  // arrived are removed after some seconds.
+  void Reserve(std::vector<GrainId> grains);
+  bool IsReserved(const GrainId& id) const { return reserved_.contains(id); }
 
   // Writes the changes now, and returns true if there are none and no write is under way.
   bool Flush();
@@ -56,6 +61,9 @@ class EagerList {
   };
 
   void AddTo(const GrainId& id, size_t part_bytes_max);
+  // Returns a part that is empty and not stored.
+  Part& NewPart(size_t bytes_max);
+  void Insert(const GrainId& id, Part& part);
   void Changed(Stored& record);
   // Writes the record, or deletes it if there is no value.
   void Write(Stored& record, std::optional<std::string> value);
@@ -68,6 +76,7 @@ class EagerList {
   Stored host_;
   std::deque<Part> parts_;
   std::unordered_map<GrainId, Part*, GrainIdHash> part_of_;
+  std::unordered_set<GrainId, GrainIdHash> reserved_;
   bool flush_is_due_ = false;
 };
 

@@ -12,6 +12,7 @@ namespace {
 
 constexpr Duration kCatalogPageTimeout = std::chrono::seconds(5);
 constexpr Duration kWholeKindTimeout = std::chrono::seconds(30);
+constexpr Duration kOneRecordTimeout = std::chrono::seconds(1);
 
 // With datacenters, a record remains when its state is cleared, or moves to the global store
 // (docs/internals/home-state.md).
@@ -35,11 +36,28 @@ StoredKeys::Lister ListerOfPlane(ControlPlane& plane, const std::string& cluster
 
 }  // namespace
 
-std::vector<StoredKeys::Lister> StoredKeys::Listers(bool simulated) {
+internal::StoredGrains::Stores StoredKeys::Stores() {
   internal::StoredGrains::Stores stores = system_.Service<internal::StoredGrains>().stores();
   if (stores.catalog == nullptr && stores.plane == nullptr) {  // the program has chosen the store
     stores.catalog = dynamic_cast<StateCatalog*>(&quern::internal::StateStoreOf(system_));
   }
+  return stores;
+}
+
+void StoredKeys::Exists(const GrainId& id, const std::function<void(bool)>& done) {
+  const internal::StoredGrains::Stores stores = Stores();
+  const auto found = [done](const StatusOr<StoredState>& record) {
+    std::vector<std::string> keys;
+    if (record.ok() && record->exists) AddKeyIfItHasState(*record, keys);
+    done(!keys.empty());
+  };
+  if (stores.catalog != nullptr) return stores.catalog->Find(id, kOneRecordTimeout, found);
+  if (stores.plane == nullptr) return done(false);
+  FindStoredState(*stores.plane, stores.cluster, id, kOneRecordTimeout, found);
+}
+
+std::vector<StoredKeys::Lister> StoredKeys::Listers(bool simulated) {
+  const internal::StoredGrains::Stores stores = Stores();
   std::vector<Lister> listers;
   const auto add = [&](StateCatalog* catalog, ControlPlane* plane) {
     if (catalog != nullptr) {

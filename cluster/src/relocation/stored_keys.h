@@ -31,9 +31,14 @@ class StoredKeys final : public SystemService {
   // Returns one for each store that can be listed. A `simulated` node uses no thread.
   std::vector<Lister> Listers(bool simulated);
 
+  // Reads a record of the node's own store, and calls `done` on any thread: with true only if the record
+  // has a state.
+  void Exists(const GrainId& id, const std::function<void(bool)>& done);
+
   void Stop() override;
 
  private:
+  internal::StoredGrains::Stores Stores();
   Keys ListCatalog(StateCatalog& catalog, const std::string& kind) const;
   Status RunOnThread(std::function<void()> work);
 

@@ -6,6 +6,7 @@
 
 #include "home/era.h"
 #include "quern/cluster/delete_in_process.h"
+#include "quern/cluster/internal/locations_max.h"
 #include "quern/cluster/network_host.h"
 #include "quern/cluster/option_text.h"
 #include "quern/cluster/option_timeout.h"
@@ -68,7 +69,8 @@ class ClientImpl : public Client {
         router_({.datacenter = "",
                  .home = options_.home,
                  .own_cluster = nullptr,
-                 .gateway_try_timeout = options_.lease.renew_timeout},
+                 .gateway_try_timeout = options_.lease.renew_timeout,
+                 .locations_max = cluster::internal::LocationsMaxOf(system)},
                 registry_, *network_, *io_, *options_.clock) {}
 
   ~ClientImpl() override {

@@ -27,6 +27,10 @@ uint64_t TermOf(std::string_view home, uint64_t generation) {
   return generation * kTermsPerGeneration + Hash(home) % kTermsPerGeneration;
 }
 
+uint64_t GenerationOf(uint64_t term) { return term / kTermsPerGeneration; }
+uint64_t BaseTermOf(uint64_t term) { return term % kTermsPerGeneration; }
+uint64_t TermBefore(uint64_t term) { return term - kTermsPerGeneration; }
+
 void SetTenure(const HomeInfo& tenure, Tenures* tenures) {
   const auto found = std::find_if(tenures->begin(), tenures->end(),
                                   [&](const v1::Tenure& t) { return t.home() == tenure.name; });

@@ -23,6 +23,11 @@ using Tenures = google::protobuf::RepeatedPtrField<v1::Tenure>;
 // Returns the Epoch::home_term of a tenure. It rises with the generation. Its last nine digits are a
 // hash of the name, so that a node can tell from an epoch alone which lease the grain needs.
 uint64_t TermOf(std::string_view home, uint64_t generation);
+// Return the two parts of a term.
+uint64_t GenerationOf(uint64_t term);
+uint64_t BaseTermOf(uint64_t term);
+// Returns the term of the previous generation.
+uint64_t TermBefore(uint64_t term);
 
 // Puts a tenure into `tenures`, in place of any other of that home.
 void SetTenure(const HomeInfo& tenure, Tenures* tenures);

@@ -85,13 +85,17 @@ class Extension final : public cluster::NodeExtension {
   bool IsSuperseded(uint64_t term) override {
     return !closed_ && homes_ != nullptr && homes_->IsSuperseded(term);
   }
-  FormerHolders FormerHoldersOf(uint64_t term) override {
-    return is_open_ ? locator_->FormerHoldersOf(term) : FormerHolders();
+  bool HasMoved(uint64_t term) override { return GenerationOf(term) > 1; }
+  uint64_t BaseTermOf(uint64_t term) override { return datacenter::BaseTermOf(term); }
+  std::optional<std::vector<FormerHolder>> FormerHoldersOf(uint64_t term) override {
+    return is_open_ ? std::optional(locator_->FormerHoldersOf(term)) : std::nullopt;
+  }
+  std::optional<std::vector<uint64_t>> FirstSeenTerms() override {
+    return is_open_ ? locator_->FirstSeenTerms() : std::nullopt;
   }
   bool IsFormerHolderUnreachable(uint64_t term) override {
     return is_open_ && locator_->IsFormerHolderUnreachable(term);
   }
-  bool HasNewHome() override { return is_open_ && locator_->HasNewHome(); }
   void Inspect(const GrainId& id, Time deadline,
                std::function<void(StatusOr<cluster::Location>)> done) override {
     WhenOpen(done, [=, this] { inspector_->Inspect(id, deadline, done); });

@@ -17,6 +17,7 @@
 #include "node/topic_port.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/internal/load_meter.h"
+#include "quern/cluster/internal/locations_max.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/cluster/scoped_control_plane.h"
 #include "quern/datacenter/internal/global_store_check.h"
@@ -59,7 +60,8 @@ class NodeImpl : public Node {
                  .home = options_.home,
                  .own_cluster = &cluster_->router(),
                  .gateway_try_timeout = options_.cluster.lease.renew_timeout,
-                 .claims = options_.homes.claims},
+                 .claims = options_.homes.claims,
+                 .locations_max = cluster::internal::LocationsMaxOf(system)},
                 registry_, cluster_->network(), cluster_->executor(), *options_.cluster.clock),
         port_(system, cluster_->network(), registry_, extension_->messages(), *executor_) {}
 

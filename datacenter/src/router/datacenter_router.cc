@@ -19,7 +19,8 @@ DatacenterRouter::DatacenterRouter(Options options, Registry& registry, remoting
       gateways_(registry, network, clock, options_.gateway_try_timeout),
       spawner_(options_.datacenter, options_.own_cluster, registry, gateways_, scopes_, executor),
       locator_([this](const GrainId& id) { return EntryOf(id); }, gateways_),
-      caller_({}, locator_, network, nullptr, executor, clock) {}
+      caller_({.locations_max = options_.locations_max}, locator_, network, nullptr, executor,
+              clock) {}
 
 Status DatacenterRouter::CheckRoute(const GrainId& id) const {
   const StatusOr<std::string> by_rule = HomeByRule(options_.home, id);

@@ -29,6 +29,7 @@ class DatacenterRouter : public MessageRouter, public GrainFinder, public BatchR
     MessageRouter* own_cluster = nullptr;  // nullptr for a client
     Duration gateway_try_timeout = std::chrono::seconds(1);
     bool claims = false;  // as HomeOptions::claims
+    size_t locations_max = cluster::kLocationsMax;
   };
 
   // All references outlive the router.

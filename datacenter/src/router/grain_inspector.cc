@@ -18,10 +18,21 @@ using cluster::Location;
 // Requests from outside the cluster carry no deadline. Their senders give up earlier, and ask another
 // gateway.
 constexpr Duration kOutsiderPatience = std::chrono::seconds(5);
+constexpr int kForwardersMax = 4096;  // read from one answer
 
 Location LocationIn(const v1::InspectGrainReply::Activation& activation) {
   return {.peer = {activation.address(), cluster::ProcessIdFromBytes(activation.process_id())},
           .epoch = cluster::FromProto(activation.epoch())};
+}
+
+std::shared_ptr<const Location> ForwardersIn(const v1::InspectGrainReply& reply) {
+  std::shared_ptr<const Location> chain;
+  for (int i = std::min(reply.further_size(), kForwardersMax); i >= 0; --i) {
+    Location host = LocationIn(i == 0 ? reply.previous() : reply.further(i - 1));
+    host.previous = std::move(chain);
+    chain = std::make_shared<const Location>(std::move(host));
+  }
+  return chain;
 }
 
 void ToProto(const Location& location, v1::InspectGrainReply::Activation* activation) {
@@ -159,9 +170,8 @@ void GrainInspector::Look(const GrainId& id, const GrainHome& place, bool explai
     if (!reply.ok()) return done(WhyNotAnswered(id, datacenter, reply.status()));
     Finding finding{.explanation = ExplanationIn(id, *reply)};
     if (reply->has_activation()) finding.where = LocationIn(reply->activation());
-    if (reply->has_activation() && reply->has_previous()) {
-      finding.where->previous = std::make_shared<const Location>(LocationIn(reply->previous()));
-    }
+    if (reply->has_activation() && reply->has_previous())
+      finding.where->previous = ForwardersIn(*reply);
     done(finding);
   };
   gateways_.Call(place.datacenter, cluster::Pack(request), deadline, answered,
@@ -187,7 +197,8 @@ void GrainInspector::OnRequest(const GrainId& id, bool explain, const MessageTab
     v1::InspectGrainReply answer;
     if (const std::optional<Location>& where = finding->where) {
       ToProto(*where, answer.mutable_activation());
-      if (where->previous != nullptr) ToProto(*where->previous, answer.mutable_previous());
+      for (auto host = where->previous; host != nullptr; host = host->previous)
+        ToProto(*host, answer.has_previous() ? answer.add_further() : answer.mutable_previous());
     }
     if (explain) ToProto(finding->explanation, answer.mutable_placement());
     reply(cluster::Pack(answer));

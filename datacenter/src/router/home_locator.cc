@@ -1,10 +1,10 @@
 #include "router/home_locator.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "home/home_table.h"
-#include "quern/cluster/call_limits.h"
 #include "quern/cluster/locate_request.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/schedule_homes.h"
@@ -23,9 +23,23 @@ constexpr Duration kTermPatience = std::chrono::seconds(3);
 constexpr Duration kLeaversPatience = std::chrono::seconds(1);
 // The processes of a datacenter change with its restarts. Beyond so many, all are forgotten.
 constexpr size_t kProcessesMax = 4096;
+// After an older move of a home, each datacenter counts as its former holder.
+constexpr size_t kMovesKept = 1024;
 
 Status NotOwner(const std::string& text) {
   return WithReason(absl::AbortedError(text), Reason::kNotOwner);
+}
+
+// A datacenter is inactive while its last member still leaves. One that was not seen as a holder has mostly been gone
+// for long, so it gets only the highest floor that it could have raised itself.
+cluster::NodeExtension::FormerHolder AsFormerHolder(const DatacenterInfo& info, uint64_t next_term,
+                                                    bool was_seen) {
+  cluster::NodeExtension::FormerHolder holder{info.id, next_term, next_term, info.unreachable};
+  if (info.state != DatacenterState::kInactive) return holder;
+  if (!was_seen) holder.floor = TermBefore(next_term);
+  holder.is_unreachable = info.gateways.empty() || (!was_seen && info.stale);
+  if (!holder.is_unreachable) holder.last_member = info.gateways.front();
+  return holder;
 }
 
 }  // namespace
@@ -49,11 +63,13 @@ HomeLocator::HomeLocator(HomeFinder& finder, HomeProtocol& homes, const Registry
       gateways_(gateways),
       node_(node) {
   homes.table().Observe([this](const HomeInfo* before, const HomeInfo& now) {
+    const bool is_first = before == nullptr || !homes_.member().knows_all_homes();
+    if (is_first && now.generation > 1) first_seen_terms_.push_back(now.term);
     if (before == nullptr) return;
     Forget(before->holder);
-    if (before->holder == now.holder) return;
-    NoteMove(*before, now);
-    OnMoved(now.name);
+    if (before->term != now.term) moves_.push_back({*before, now});
+    if (moves_.size() > kMovesKept) moves_.pop_front();
+    if (before->holder != now.holder) OnMoved(now.name);
   });
 }
 
@@ -137,31 +153,34 @@ void HomeLocator::AskGateway(const SearchPtr& search, const GrainHome& place) {
       purpose);
 }
 
-// A move is remembered for as long as an owner remembers a forwarder.
-void HomeLocator::NoteMove(const HomeInfo& before, const HomeInfo& now) {
-  const Time time = context_.clock.Now();
-  std::erase_if(moves_, [time](const Move& move) { return move.until <= time; });
-  moves_.push_back({before, now.term, TimeAfter(time, 2 * cluster::kTellPatience)});
-  if (now.holder == context_.datacenter) new_home_until_ = moves_.back().until;
+// Any datacenter may have held a term whose end this node has not seen.
+std::vector<cluster::NodeExtension::FormerHolder> HomeLocator::FormerHoldersOf(
+    uint64_t term) const {
+  uint64_t seen_from = term;
+  for (const Move& move : moves_) {
+    if (BaseTermOf(move.to.term) == BaseTermOf(term)) seen_from = std::max(seen_from, move.to.term);
+  }
+  std::map<std::string, uint64_t> next_terms;
+  for (const Move& move : std::views::reverse(moves_)) {
+    if (move.to.term != seen_from || move.from.generation + 1 != move.to.generation) continue;
+    next_terms.try_emplace(move.from.holder, std::exchange(seen_from, move.from.term));
+  }
+  std::vector<cluster::NodeExtension::FormerHolder> holders;
+  for (const DatacenterInfo& info : registry_.All()) {
+    const bool was_seen = next_terms.contains(info.id);
+    if (info.id == context_.datacenter || (!was_seen && GenerationOf(seen_from) <= 1)) continue;
+    holders.push_back(AsFormerHolder(info, was_seen ? next_terms[info.id] : seen_from, was_seen));
+  }
+  return holders;
 }
 
-cluster::NodeExtension::FormerHolders HomeLocator::FormerHoldersOf(uint64_t term) const {
-  const auto found = std::ranges::find_if(moves_, [term](const Move& move) {
-    return term == move.from.term || term == move.next_term || term == TermOf(move.from.name, 0);
-  });
-  if (found == moves_.end()) return {};
-  std::set<std::string> holders;
-  for (const Move& move : moves_) {
-    if (move.from.name == found->from.name && context_.clock.Now() < move.until)
-      holders.insert(move.from.holder);
-  }
-  holders.erase(context_.datacenter);
-  return {std::vector<std::string>(holders.begin(), holders.end()), TermOf(found->from.name, 0)};
+std::optional<std::vector<uint64_t>> HomeLocator::FirstSeenTerms() const {
+  return homes_.member().knows_all_homes() ? std::optional(first_seen_terms_) : std::nullopt;
 }
 
 bool HomeLocator::IsFormerHolderUnreachable(uint64_t term) {
   const auto move = std::ranges::find(moves_, term, [](const Move& one) { return one.from.term; });
-  return move != moves_.end() &&
+  return move != moves_.end() && move->from.holder != move->to.holder &&
          std::ranges::any_of(registry_.All(), [&](const DatacenterInfo& info) {
            return info.id == move->from.holder && info.unreachable;
          });

@@ -7,8 +7,8 @@
 #ifndef QUERN_DATACENTER_SRC_ROUTER_HOME_LOCATOR_H_
 #define QUERN_DATACENTER_SRC_ROUTER_HOME_LOCATOR_H_
 
-#include <atomic>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -39,15 +39,15 @@ class HomeLocator : public cluster::Locator {
   // Forgets the locations in datacenters that cannot be used any more, so that calls fail at once.
   void OnDatacenters();
 
-  // Implement the functions of NodeExtension, with their rules for threads.
-  cluster::NodeExtension::FormerHolders FormerHoldersOf(uint64_t term) const;
-  bool HasNewHome() const { return context_.clock.Now() < new_home_until_.load(); }
+  // Implements NodeExtension::FormerHoldersOf().
+  std::vector<cluster::NodeExtension::FormerHolder> FormerHoldersOf(uint64_t term) const;
+  // Implements NodeExtension::FirstSeenTerms().
+  std::optional<std::vector<uint64_t>> FirstSeenTerms() const;
 
  private:
   struct Move {
     HomeInfo from;
-    uint64_t next_term = 0;
-    Time until;  // it is forgotten then
+    HomeInfo to;
   };
   struct Search;
   using SearchPtr = std::shared_ptr<Search>;
@@ -63,7 +63,6 @@ class HomeLocator : public cluster::Locator {
   Status CheckServed(const GrainId& id, const HomeInfo& home) const;
   // Starts those searches again that wait for a gateway of the home's former holder.
   void OnMoved(const std::string& home);
-  void NoteMove(const HomeInfo& before, const HomeInfo& now);
   void Forget(const std::string& datacenter);
 
   HomeFinder& finder_;
@@ -71,13 +70,13 @@ class HomeLocator : public cluster::Locator {
   HomeContext& context_;
   const Registry& registry_;
   Gateways& gateways_;
+  std::vector<uint64_t> first_seen_terms_;
   cluster::NodeInterior& node_;
   std::map<std::string, std::set<remoting::ProcessId>> processes_;  // of locations, by datacenter
   // The searches that wait for a gateway, by home and by the number of the request.
   std::map<std::string, std::map<uint64_t, SearchPtr>> asking_;
   uint64_t last_request_ = 0;
-  std::vector<Move> moves_;
-  std::atomic<Time> new_home_until_{Time::min()};
+  std::deque<Move> moves_;  // each change of a term, the oldest first
 };
 
 }  // namespace quern::datacenter

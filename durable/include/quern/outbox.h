@@ -70,7 +70,8 @@ class Outbox {
                   "the Api of the receiver must list quern::Confirmation(quern::Batch<Message>)");
     std::string bytes;
     const Status encoded = internal::EncodeToStore(message, &bytes);
-    state_.Stage(receiver.cell().get(), channel::WireTypeName<M>::Get(), std::move(bytes), encoded);
+    state_.Stage(receiver.cell().get(), channel::WireTypeName<M>::Get(), std::move(bytes),
+                 internal::SignOf<M>(), encoded);
   }
 
   // Gives up the saved messages for a receiver that will never confirm them, and returns their number.

@@ -51,8 +51,8 @@ struct WorkflowOptions {
 template <typename W, typename... Args>
 Status HostWorkflow(System& system, const WorkflowOptions& options = {}, Args... args) {
   using Api = typename W::Api;
-  const auto run = [args...](const std::string& bytes, Flow& flow) -> workflow::Bytes {
-    const auto input = workflow::FromBytes<StatusOr<typename Api::Input>>(bytes);
+  const auto run = [args...](const workflow::Value& stored, Flow& flow) -> workflow::Bytes {
+    const auto input = workflow::FromBytes<StatusOr<typename Api::Input>>(stored);
     if (!input.ok()) return workflow::Unstorable(input.status());
     return workflow::ToBytes(
         internal::ReplySlot<typename Api::Result>(W(args...).Run(*input, flow)));

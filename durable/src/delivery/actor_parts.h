@@ -30,7 +30,8 @@ struct Await {
   enum class Event : uint8_t { kOpened, kRoom, kStored, kSettled, kEnded };
 
   Event event = Event::kRoom;
-  uint64_t number = 0;  // the last message or job that has to be stored or settled
+  uint64_t number =
+      0;  // the last message or job that has to be stored or settled, or a place in line
 };
 
 // The open Awaits of one actor. Owner only.

@@ -16,6 +16,8 @@ list(
 list(
   APPEND
   srcs
+  src/delivery/batch_pace.cc
+  src/delivery/batch_slots.cc
   src/delivery/census.cc
   src/delivery/job_board.cc
   src/delivery/join_keeper.cc

@@ -9,6 +9,7 @@
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/helper_actor.h"
+#include "quern/runtime/internal/restarts.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/system.h"
@@ -202,6 +203,7 @@ Status JoinPool(const Ref<WorkPoolApi>& pool, const AnyWorker& worker,
     keeper.Stop();
     return joined;
   }
+  internal::KeepRunning(*worker.cell());  // a pool on another node cannot do this
   system->Service<LocalKeepers>().Replace(joining, keeper).Stop();
   const HeaderScope no_headers{Headers()};
   keeper.Tell(BeginKeeping{});

@@ -77,12 +77,17 @@ Status CheckCallerIsNotStateless() {
 
 Confirmation Marks::ApplyEncoded(const delivery::Parcel& parcel,
                                  const std::function<Status(std::string_view)>& handle) {
+  return ApplyAs(std::nullopt, parcel, handle);
+}
+
+Confirmation Marks::ApplyAs(internal::Sign reader, const delivery::Parcel& parcel,
+                            const std::function<Status(std::string_view)>& handle) {
   Confirmation confirmation;
   if (const Status fit = CheckCallerIsNotStateless(); !fit.ok()) {
     Refuse(fit, &confirmation);
     return confirmation;
   }
-  confirmation = ApplyOwnStream(parcel, handle);
+  confirmation = ApplyOwnStream(reader, parcel, handle);
   // A consumer need not save after a batch that has changed nothing.
   if (parcel.closes.empty() || confirmation.refusal_code != 0 || confirmation.duplicates != 0) {
     return confirmation;
@@ -96,7 +101,7 @@ Confirmation Marks::ApplyEncoded(const delivery::Parcel& parcel,
   return confirmation;
 }
 
-Confirmation Marks::ApplyOwnStream(const delivery::Parcel& parcel,
+Confirmation Marks::ApplyOwnStream(internal::Sign reader, const delivery::Parcel& parcel,
                                    const std::function<Status(std::string_view)>& handle) {
   Confirmation confirmation;
   const uint64_t ticket = parcel.ticket.value_or(0);
@@ -110,7 +115,7 @@ Confirmation Marks::ApplyOwnStream(const delivery::Parcel& parcel,
     Close(parcel.stream, ticket);
     return confirmation;
   }
-  if (ticket == 0) return ApplyMessages(parcel, handle);
+  if (ticket == 0) return ApplyMessages(reader, parcel, handle);
   if (Find(parcel.stream) == nullptr) {
     if (const Status admitted = Admit(parcel, &confirmation); !admitted.ok()) {
       Refuse(admitted, &confirmation);
@@ -121,7 +126,7 @@ Confirmation Marks::ApplyOwnStream(const delivery::Parcel& parcel,
     entry.ticket = ticket;
     entry.life = Life::kOpen;
   }
-  confirmation = ApplyMessages(parcel, handle);
+  confirmation = ApplyMessages(reader, parcel, handle);
   if (CountOpen() > kMarksCloseFrom) confirmation.awaits_close = true;
   return confirmation;
 }
@@ -165,7 +170,7 @@ Status Marks::ApplyTick(const ScheduleTick& tick, const std::function<Status()>&
   const uint64_t before = Touch(parcel.stream).mark;
   Status handled;
   const Confirmation confirmation =
-      ApplyMessages(parcel, [&](std::string_view) { return handled = handle(); });
+      ApplyMessages(std::nullopt, parcel, [&](std::string_view) { return handled = handle(); });
   if (!handled.ok()) Touch(parcel.stream).mark = before;  // a mark is always that of a tick
   if (confirmation.refusal_code == 0 || !handled.ok()) return handled;
   return absl::UnavailableError("the receiver still handles an earlier tick of this schedule");
@@ -173,7 +178,7 @@ Status Marks::ApplyTick(const ScheduleTick& tick, const std::function<Status()>&
 
 // `handle` may suspend, and other handlers may change the entries meanwhile. So no reference to an
 // entry is kept across it.
-Confirmation Marks::ApplyMessages(const delivery::Parcel& parcel,
+Confirmation Marks::ApplyMessages(internal::Sign reader, const delivery::Parcel& parcel,
                                   const std::function<Status(std::string_view)>& handle) {
   Confirmation confirmation;
   Entry& entry = Touch(parcel.stream);
@@ -192,7 +197,9 @@ Confirmation Marks::ApplyMessages(const delivery::Parcel& parcel,
       ++confirmation.duplicates;
       continue;
     }
-    if (const Status handled = handle(message); !handled.ok()) {
+    Status handled = internal::CheckSign(parcel.SignAt(sequence - parcel.first), reader, message);
+    if (handled.ok()) handled = handle(message);
+    if (!handled.ok()) {
       Refuse(handled, &confirmation);
       break;
     }

@@ -25,6 +25,7 @@ Status VerdictOf(const StatusOr<Confirmation>& answer) {
 
 void ParkMessage(System& system, ParkedLetter letter, Overdue message, const Route::Done& done) {
   letter.bytes = std::move(message.bytes);
+  letter.sign = message.sign;
   // The lanes of an outbox share their stream, so the receiver takes part.
   const GrainId place("quern.parked", absl::StrCat(message.sequence, " ", letter.receiver));
   letter.stream = StableHash(place, message.stream);
@@ -34,7 +35,9 @@ void ParkMessage(System& system, ParkedLetter letter, Overdue message, const Rou
 Route BatchRoute(std::string name, AskConsumer ask) {
   return {std::move(name),
           [ask = std::move(ask)](const ParkedLetter& letter, Duration timeout, Route::Done done) {
-            ask(letter, {letter.stream, 1, {letter.bytes}}, timeout,
+            Parcel parcel{letter.stream, 1};
+            parcel.Add(letter.bytes, letter.sign);
+            ask(letter, std::move(parcel), timeout,
                 [done = std::move(done)](const auto& answer) { done(VerdictOf(answer)); });
           }};
 }
@@ -52,8 +55,10 @@ std::string JobParker::RouteTo(const AnyWorker& worker) const {
 
 durable::RoutePtr JobParker::Offer(System& system, const AnyWorker& worker) const {
   if (!parks_) return nullptr;
-  const auto deliver = [&system, worker, decode = type_.decode_job](
+  const auto deliver = [&system, worker, decode = type_.decode_job, sign = type_.sign](
                            const ParkedLetter& letter, Duration timeout, Route::Done done) {
+    if (Status fits = internal::CheckSign(letter.sign, sign, letter.bytes); !fits.ok())
+      return done(fits);
     StatusOr<std::shared_ptr<AnyJob>> job;
     internal::DecodeFor(system, [&] { job = decode(letter.bytes); });
     if (!job.ok()) return done(job.status());
@@ -70,6 +75,7 @@ void JobParker::Park(System& system, const AnyJob& job, const AnyWorker& worker,
                       .receiver = worker.path(),
                       .type = type_.name};
   if (const Status encoded = job.Encode(&letter.bytes); !encoded.ok()) return done(encoded);
+  letter.sign = internal::SignBeside(type_.sign, letter.bytes);
   system.Service<Parking>().Park(std::move(letter), tries, why, done);
 }
 

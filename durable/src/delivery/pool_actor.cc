@@ -17,6 +17,7 @@
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/helper_actor.h"
+#include "quern/runtime/internal/restarts.h"
 #include "quern/runtime/system.h"
 
 namespace quern::delivery {
@@ -115,6 +116,7 @@ class PoolActor
       }
       const auto watch = context.SpawnUnnamed<WorkerWatch>(hire.worker, Self());
       if (!watch.ok()) return watch.status();
+      internal::KeepRunning(*hire.worker.cell());
       found = ids_.emplace(hire.worker, ++last_worker_).first;
       workers_[last_worker_] = {.ref = hire.worker,
                                 .watch = *watch,
@@ -216,7 +218,7 @@ class PoolActor
 
   void On(Await await, Context& context, Deferred<void> reply) {
     TakeArrivals();  // the Wake of another caller may be behind this message
-    await.number = board_.last_job();
+    if (await.event != Await::Event::kRoom) await.number = board_.last_job();
     waiters_.Add(await, std::move(reply));
     Advance(context);
   }
@@ -317,6 +319,7 @@ class PoolActor
   }
 
   void Advance(Context& context) {
+    if (tally_->AdmitFromLine(board_.stats())) TakeArrivals();
     const Time now = context.clock().Now();
     while (const std::optional<JobBoard::Assignment> next = board_.Next(now)) {
       Job& job = jobs_.at(next->job);
@@ -345,7 +348,7 @@ class PoolActor
   void AnswerWaiters() {
     waiters_.Answer([&](const Await& await) -> std::optional<Status> {
       if (await.event == Await::Event::kRoom) {
-        return tally_->has_room() ? std::optional(absl::OkStatus()) : std::nullopt;
+        return tally_->IsInLine(await.number) ? std::nullopt : std::optional(absl::OkStatus());
       }
       if (!board_.HasEnded(await.number)) return std::nullopt;
       return std::exchange(unreported_, absl::OkStatus());

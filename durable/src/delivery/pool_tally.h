@@ -5,6 +5,8 @@
 #define QUERN_DURABLE_SRC_DELIVERY_POOL_TALLY_H_
 
 #include <cstddef>
+#include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -36,14 +38,40 @@ class PoolTally final : public Counted {
         label_(options_.name.empty() ? "work pool" : "work pool \"" + options_.name + "\"") {}
   ~PoolTally() override { gate_.Close(); }  // Open() may have failed without a handle
 
-  // Takes `job` if there is room. After kAdmittedFirst the caller has to wake the actor.
-  Admission Admit(NewJob& job) {
+  // Takes `job` if there is room. After kAdmittedFirst the caller has to wake the actor. With `place`, a
+  // job without room waits in line: after kFull the caller has to await that place, and then call Leave().
+  Admission Admit(NewJob job, uint64_t* place) {
     const absl::MutexLock lock(&mutex_);
     if (ended_) return Admission::kEnded;
-    if (Open() >= options_.capacity) return Admission::kFull;
+    if (Open() >= options_.capacity || (place != nullptr && !line_.empty())) {
+      if (place != nullptr) line_.emplace(*place = ++last_place_, std::move(job));
+      return Admission::kFull;
+    }
     ++admitted_;
     arrivals_.push_back(std::move(job));
     return arrivals_.size() == 1 ? Admission::kAdmittedFirst : Admission::kAdmitted;
+  }
+
+  // Does an Update(), and gives the room to the jobs that have waited longest. Returns true if there were any.
+  bool AdmitFromLine(const WorkPoolStats& stats) {
+    const absl::MutexLock lock(&mutex_);
+    stats_ = stats;
+    const uint64_t before = admitted_;
+    for (; !ended_ && !line_.empty() && Open() < options_.capacity; ++admitted_)
+      arrivals_.push_back(std::move(line_.extract(line_.begin()).mapped()));
+    return admitted_ != before;
+  }
+
+  bool IsInLine(uint64_t place) const {
+    const absl::MutexLock lock(&mutex_);
+    return line_.contains(place);
+  }
+
+  // Returns the job at that place, unless it has been admitted.
+  std::shared_ptr<AnyJob> Leave(uint64_t place) {
+    const absl::MutexLock lock(&mutex_);
+    const auto left = line_.extract(place);
+    return left.empty() ? nullptr : std::move(left.mapped().job);
   }
 
   std::vector<NewJob> TakeArrivals() {
@@ -72,10 +100,6 @@ class PoolTally final : public Counted {
     return open;
   }
 
-  bool has_room() const {
-    const absl::MutexLock lock(&mutex_);
-    return Open() < options_.capacity;
-  }
   bool ended() const {
     const absl::MutexLock lock(&mutex_);
     return ended_;
@@ -122,6 +146,8 @@ class PoolTally final : public Counted {
   mutable absl::Mutex mutex_;
   uint64_t admitted_ ABSL_GUARDED_BY(mutex_) = 0;
   std::vector<NewJob> arrivals_ ABSL_GUARDED_BY(mutex_);
+  std::map<uint64_t, NewJob> line_ ABSL_GUARDED_BY(mutex_);  // by their places
+  uint64_t last_place_ ABSL_GUARDED_BY(mutex_) = 0;
   WorkPoolStats stats_ ABSL_GUARDED_BY(mutex_);
   Status trouble_ ABSL_GUARDED_BY(mutex_);
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "delivery/batch_slots.h"
 #include "delivery/census.h"
 #include "delivery/owner_wake_up.h"
 #include "delivery/parked.h"
@@ -16,9 +17,12 @@
 #include "quern/runtime/state_catalog.h"
 #include "quern/runtime/state_store.h"
 #include "quern/runtime/system.h"
+#include "quern/support/lifetime.h"
 
 namespace quern::delivery {
 namespace {
+
+constexpr int kTimeoutDoublingsMax = 3;
 
 // A consumer drops the messages of a producer that has the number of another. Forked processes, and
 // the systems of a test, draw the same random numbers, so the name and the time take part.
@@ -46,6 +50,10 @@ struct Saved {
 struct Replied {
   StatusOr<Confirmation> answer;
 };
+struct TurnCame {
+  uint64_t redirects = 0;  // before the wait
+  StatusOr<BatchSlots::Slot> slot;
+};
 struct MessageParked {
   Status result;
 };
@@ -57,8 +65,8 @@ struct WakeUpSet {
 struct RetryWakeUp {};
 
 class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed), void(Saved),
-                                   void(Replied), void(MessageParked), void(Tick), void(LingerOver),
-                                   void(WakeUpSet), void(RetryWakeUp)> {
+                                   void(TurnCame), void(Replied), void(MessageParked), void(Tick),
+                                   void(LingerOver), void(WakeUpSet), void(RetryWakeUp)> {
  public:
   ProducerActor(std::shared_ptr<ProducerQueue> queue, ConsumerLink consumer,
                 EncodedCallbacks callbacks, std::optional<GrainId> owner)
@@ -70,6 +78,7 @@ class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed),
   void OnStart(Context& context) {
     context.PausePassivation();
     if (!queue_->ended().ok()) return context.Stop();  // it was restarted
+    JoinLine(context);
     OfferRoute(context);
     if (!options().durable) return;
     if (owner_.has_value()) {
@@ -99,6 +108,9 @@ class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed),
     queue_->Redirect(consumer_.path);
     OfferRoute(context);
     ask_.Cancel();
+    JoinLine(context);
+    ++redirects_;
+    if (awaits_slot_) TakeSlot(context);
     Advance(context);
   }
 
@@ -150,8 +162,18 @@ class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed),
     Advance(context);
   }
 
+  void On(TurnCame turn, Context& context) {
+    if (turn.redirects != redirects_) return;
+    awaits_slot_ = false;
+    if (!turn.slot.ok()) return On(Replied{turn.slot.status()}, context);
+    SendBatch(*std::move(turn.slot), context);
+  }
+
   void On(const Replied& replied, Context& context) {
     ask_ = {};
+    timeouts_in_a_row_ =
+        absl::IsDeadlineExceeded(replied.answer.status()) ? timeouts_in_a_row_ + 1 : 0;
+    sender_->End(asked_messages_, replied.answer, context.clock().Now());
     const ProducerQueue::Answered answered =
         queue_->OnAnswer(replied.answer, context.clock().Now());
     const SendWindow::Outcome& outcome = answered.outcome;
@@ -315,16 +337,41 @@ class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed),
     Advance(context);
   }
 
-  void Advance(Context& context) {
+  void JoinLine(Context& context) {
+    sender_ = context.system().Service<BatchSlots>().Join(
+        consumer_.type + "\n" + consumer_.path, options().confirm_timeout, kBatchSlotsMax);
+  }
+
+  void TakeSlot(Context& context) {
+    BatchSlots::Slot slot = sender_->Take(
+        lifetime_.Guard([self = Self(), redirects = redirects_](StatusOr<BatchSlots::Slot> given) {
+          self.Tell(TurnCame{redirects, std::move(given)});
+        }));
+    awaits_slot_ = slot == nullptr;
+    if (!awaits_slot_) SendBatch(std::move(slot), context);
+  }
+
+  void SendBatch(BatchSlots::Slot slot, Context& context) {
     // A batch belongs to many senders, so it does not carry the headers of the one that woke it.
+    const HeaderScope no_headers{Headers()};
+    std::optional<Parcel> batch =
+        queue_->TakeBatch(sender_->Begin(std::move(slot), context.clock().Now()));
+    if (!batch.has_value()) return;
+    asked_messages_ = batch->messages.size();
+    // A consumer that other nodes keep busy would otherwise begin each batch too late to finish it.
+    const int factor = 1 << std::clamp(timeouts_in_a_row_ - 1, 0, kTimeoutDoublingsMax);
+    const Duration longest = std::max(options().confirm_timeout, options().give_up_after / 4);
+    ask_ = consumer_.ask(*std::move(batch),
+                         std::min(SaturatingMultiply(options().confirm_timeout, factor), longest),
+                         [self = Self()](auto answer) { self.Tell(Replied{std::move(answer)}); });
+  }
+
+  void Advance(Context& context) {
     const HeaderScope no_headers{Headers()};
     const Time now = context.clock().Now();
     ProducerQueue::Step step = queue_->Next(now, context.clock().WallNow());
     if (step.finished) return End(absl::OkStatus(), context);
-    if (step.send.has_value()) {
-      ask_ = consumer_.ask(*std::move(step.send), options().confirm_timeout,
-                           [self = Self()](auto answer) { self.Tell(Replied{std::move(answer)}); });
-    }
+    if (step.send) TakeSlot(context);
     if (step.park.has_value()) Park(*std::move(step.park), context);
     if (step.save.has_value()) {
       NoteRecord(*step.save, context);
@@ -374,7 +421,11 @@ class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed),
 
   void Report(const GivenUp& message, Context& context) {
     if (callbacks_.on_given_up == nullptr) return;
-    Call(context, [&] { callbacks_.on_given_up(message.sequence, message.bytes, message.why); });
+    // The callback gets a default value for a message that this program cannot read.
+    const Status fits = internal::CheckSign(message.sign, consumer_.sign, message.bytes);
+    const std::string_view bytes = fits.ok() ? std::string_view(message.bytes) : "";
+    Call(context,
+         [&] { callbacks_.on_given_up(message.sequence, bytes, fits.ok() ? message.why : fits); });
   }
 
   void Call(Context& context, absl::FunctionRef<void()> callback) {
@@ -395,11 +446,17 @@ class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed),
   bool awaits_retry_ = false;
   std::optional<std::pair<StateClaim, StateSnapshot>> write_;  // waits for the wake-up entry
   Waiters waiters_;
+  std::optional<BatchSlots::Sender> sender_;
+  bool awaits_slot_ = false;
+  uint64_t redirects_ = 0;
   PendingAsk ask_;
+  size_t asked_messages_ = 0;
+  int timeouts_in_a_row_ = 0;
   TimerId tick_ = 0;
   Time tick_at_ = kNever;
   durable::RoutePtr route_;  // null unless the producer parks
   durable::Blockage blockage_;
+  support::Lifetime lifetime_;  // it only avoids dead letters
 };
 
 }  // namespace

@@ -69,8 +69,7 @@ class ProducerHandle final : public ProducerCore {
   }
 
   StatusOr<uint64_t> Send(std::string bytes, Duration timeout) override {
-    StatusOr<uint64_t> sequence = Push(bytes);
-    if (sequence.ok() && *sequence == 0) sequence = PushWhenThereIsRoom(bytes, &timeout);
+    StatusOr<uint64_t> sequence = Push(std::move(bytes), &timeout);
     if (!sequence.ok() || !queue_->options().durable) return sequence;
     const Status stored = Wait({Await::Event::kStored, *sequence}, timeout);
     if (stored.ok()) return sequence;
@@ -79,9 +78,8 @@ class ProducerHandle final : public ProducerCore {
   }
 
   StatusOr<uint64_t> TrySend(std::string bytes) override {
-    StatusOr<uint64_t> sequence = Push(bytes);
-    if (sequence.ok() && *sequence == 0) return Full();
-    return sequence;
+    Duration timeout{};
+    return Push(std::move(bytes), &timeout);
   }
 
   Status Flush(Duration timeout) override {
@@ -106,8 +104,8 @@ class ProducerHandle final : public ProducerCore {
   ProducerStats stats() const override { return queue_->stats(); }
 
  private:
-  // Returns 0 if the window is full.
-  StatusOr<uint64_t> Push(std::string& bytes) {
+  // Takes the time that it has waited for room off `*timeout`.
+  StatusOr<uint64_t> Push(std::string bytes, Duration* timeout) {
     const size_t limit =
         queue_->options().durable ? kDurableMessageBytesMax : kReliableMessageBytesMax;
     if (bytes.size() > limit) {
@@ -116,26 +114,25 @@ class ProducerHandle final : public ProducerCore {
       return WithReason(absl::InvalidArgumentError(text), Reason::kMessageTooLarge);
     }
     if (Status saved = channel::BeginSend(); !saved.ok()) return saved;
-    const StatusOr<ProducerQueue::Pushed> pushed = queue_->Push(bytes);
+    const StatusOr<ProducerQueue::Pushed> pushed =
+        queue_->Push(std::move(bytes), *timeout > Duration::zero());
     if (!pushed.ok()) return pushed.status();
     if (pushed->wake) actor_.Tell(Wake{});
-    return pushed->sequence;
+    if (pushed->sequence != 0) return pushed->sequence;
+    if (pushed->place == 0) return Full();
+    return AwaitRoom(pushed->place, timeout);
   }
 
-  // Takes the time that it has waited off `*timeout`.
-  StatusOr<uint64_t> PushWhenThereIsRoom(std::string& bytes, Duration* timeout) {
-    if (*timeout <= Duration::zero()) return Full();
+  StatusOr<uint64_t> AwaitRoom(uint64_t place, Duration* timeout) {
     const Time deadline = TimeAfter(clock_.Now(), *timeout);
-    while (*timeout > Duration::zero()) {
-      Status waited = Wait({Await::Event::kRoom}, *timeout);
-      if (absl::IsDeadlineExceeded(waited)) break;
-      if (!waited.ok()) return waited;
-      StatusOr<uint64_t> sequence = Push(bytes);
-      if (!sequence.ok()) return sequence;
-      if (deadline != kNever) *timeout = deadline - clock_.Now();
-      if (*sequence != 0) return sequence;
+    const Status waited = Wait({Await::Event::kRoom, place}, *timeout);
+    if (const uint64_t sequence = queue_->Leave(place); sequence != 0) {
+      if (deadline != kNever && queue_->ended().ok()) *timeout = deadline - clock_.Now();
+      return sequence;
     }
-    return Full();
+    if (absl::IsDeadlineExceeded(waited)) return Full();
+    if (!waited.ok()) return waited;
+    return queue_->Push({}, /*may_wait=*/false).status();  // the producer is closed
   }
 
   Status Full() const {
@@ -167,7 +164,7 @@ StatusOr<std::unique_ptr<ProducerCore>> ProducerCore::Open(System& system, Consu
                                                            EncodedCallbacks callbacks) {
   if (Status valid = Validate(options, consumer); !valid.ok()) return valid;
   if (Status fit = CheckConsumer(consumer); !fit.ok()) return Prefixed("open producer", fit);
-  auto queue = std::make_shared<ProducerQueue>(std::move(options), consumer.path);
+  auto queue = std::make_shared<ProducerQueue>(std::move(options), consumer.path, consumer.sign);
   auto actor = SpawnProducer(system, queue, std::move(consumer), std::move(callbacks));
   if (!actor.ok()) return Prefixed("open " + queue->label(), actor.status());
   if (queue->options().durable) {

@@ -10,26 +10,41 @@
 
 namespace quern::delivery {
 
-ProducerQueue::ProducerQueue(ProducerOptions options, std::string consumer)
-    : options_(std::move(options)), consumer_(std::move(consumer)) {}
+ProducerQueue::ProducerQueue(ProducerOptions options, std::string consumer, internal::Sign sign)
+    : options_(std::move(options)), sign_(sign), consumer_(std::move(consumer)) {}
 
 void ProducerQueue::Begin(Parcel record, std::optional<StateClaim> claim, WallOffset wall) {
-  WindowOptions window{options_.window, options_.window_bytes, options_.confirm_timeout,
-                       options_.tries,  options_.park_after,   options_.durable};
-  window.wall = wall;
+  WindowOptions window{options_.window,     options_.window_bytes, options_.tries,
+                       options_.park_after, options_.durable,      wall};
   if (options_.durable) window.bytes_max = std::min(window.bytes_max, kDurableWindowBytesMax);
   const absl::MutexLock lock(&mutex_);
   window_.emplace(window, std::move(record));
   if (claim.has_value()) stored_.emplace(*std::move(claim), *window_);
 }
 
-StatusOr<ProducerQueue::Pushed> ProducerQueue::Push(std::string& bytes) {
+StatusOr<ProducerQueue::Pushed> ProducerQueue::Push(std::string bytes, bool may_wait) {
   const absl::MutexLock lock(&mutex_);
   if (closed_) return Ended();
-  if (window_->full()) return Pushed();
-  const uint64_t sequence = window_->Push(std::move(bytes));
+  if (!window_->full() && (line_.empty() || !may_wait)) {
+    return Pushed{.sequence = Append(std::move(bytes)), .wake = std::exchange(asleep_, false)};
+  }
+  if (!may_wait) return Pushed();
+  line_.emplace(++last_place_, std::move(bytes));
+  return Pushed{.place = last_place_};
+}
+
+uint64_t ProducerQueue::Append(std::string bytes) {
+  const internal::Sign sign = internal::SignBeside(sign_, bytes);
+  const uint64_t sequence = window_->Push(std::move(bytes), sign);
   if (!stored_.has_value()) window_->Release(sequence);
-  return Pushed{sequence, std::exchange(asleep_, false)};
+  return sequence;
+}
+
+uint64_t ProducerQueue::Leave(uint64_t place) {
+  const absl::MutexLock lock(&mutex_);
+  line_.erase(place);
+  const auto admitted = admitted_.extract(place);
+  return admitted.empty() ? 0 : admitted.mapped();
 }
 
 bool ProducerQueue::Close() {
@@ -42,8 +57,12 @@ ProducerQueue::Step ProducerQueue::Next(Time now, WallTime wall) {
   const absl::MutexLock lock(&mutex_);
   Step step;
   if (!window_.has_value() || end_.has_value()) return step;
+  while (!line_.empty() && !closed_ && !window_->full()) {
+    const auto first = line_.extract(line_.begin());
+    admitted_[first.key()] = Append(std::move(first.mapped()));
+  }
   window_->Stamp(TicketAt(wall));
-  step.send = window_->Next(now);
+  step.send = window_->Next(now, /*messages_max=*/1).has_value();
   step.park = window_->NextToPark(now);
   step.due = window_->due();
   step.finished = closed_ && window_->empty();
@@ -56,6 +75,12 @@ ProducerQueue::Step ProducerQueue::Next(Time now, WallTime wall) {
     asleep_ = !stored_->saving();
   }
   return step;
+}
+
+std::optional<Parcel> ProducerQueue::TakeBatch(size_t messages_max) {
+  const absl::MutexLock lock(&mutex_);
+  if (end_.has_value()) return std::nullopt;
+  return window_->Extend(messages_max);
 }
 
 ProducerQueue::Answered ProducerQueue::OnAnswer(const StatusOr<Confirmation>& answer, Time now) {
@@ -122,7 +147,7 @@ std::optional<Status> ProducerQueue::Result(const Await& await) {
       if (window_.has_value()) return absl::OkStatus();
       break;
     case Await::Event::kRoom:
-      if (closed_ || !window_->full()) return absl::OkStatus();
+      if (closed_ || !line_.contains(await.number)) return absl::OkStatus();
       break;
     case Await::Event::kStored:
       if (!wake_up_error_.ok() && !ended && await.number >= window_->first()) break;

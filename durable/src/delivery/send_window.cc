@@ -11,6 +11,10 @@
 namespace quern::delivery {
 namespace {
 
+// A batch on which the consumer throws is sent again in so many parts. Halves would cost the consumer more
+// restarts, and single messages would make each rare exception cost hundreds of batches.
+constexpr size_t kPartsOfFailedBatch = 8;
+
 // The code comes from a peer, and may be any number.
 Status RefusalOf(const Confirmation& confirmation) {
   const bool known =
@@ -31,7 +35,8 @@ SendWindow::SendWindow(const WindowOptions& options, Parcel record)
       ticket_(record.ticket),
       since_(record.since) {
   QUERN_CHECK(first_ != 0);
-  for (std::string& message : record.messages) Push(std::move(message));
+  for (size_t i = 0; i < record.messages.size(); ++i)
+    Push(std::move(record.messages[i]), record.SignAt(i));
   released_ = last();
   sent_ = last();  // the former window may have sent them
   if (record.refused_since.has_value() && !messages_.empty()) {
@@ -50,10 +55,10 @@ Parcel SendWindow::Record() const {
   return record;
 }
 
-uint64_t SendWindow::Push(std::string bytes) {
+uint64_t SendWindow::Push(std::string bytes, internal::Sign sign) {
   QUERN_DCHECK(abandoned_ == 0);
   bytes_ += bytes.size() + kWindowEntryBytes;
-  messages_.push_back(std::move(bytes));
+  messages_.push_back({std::move(bytes), sign});
   ++stats_.accepted;
   return last();
 }
@@ -67,46 +72,51 @@ void SendWindow::Stamp(uint64_t clock) {
   if (sent_ < first_ || !since_.has_value()) since_ = ticket_;
 }
 
-std::optional<Parcel> SendWindow::Next(Time now) {
+std::optional<Parcel> SendWindow::Next(Time now, size_t messages_max) {
   QUERN_DCHECK(sent_ <= released_ && released_ + 1 - first_ <= messages_.size() + abandoned_);
   QUERN_DCHECK(messages_.empty() == (bytes_ == 0));
   if (now < due() || !to_park_.ok()) return std::nullopt;
   asked_ = true;
-  asked_at_ = now;
-  asked_messages_ = NextBatchSize();
+  asked_messages_ = 0;
+  return Extend(messages_max);
+}
+
+Parcel SendWindow::Extend(size_t messages_max) {
+  QUERN_DCHECK(asked_);
+  const uint64_t former_end = first_ - 1 + asked_messages_;
+  asked_messages_ = std::max(asked_messages_, NextBatchSize(messages_max));
   const uint64_t end = first_ - 1 + asked_messages_;
-  if (sent_ >= first_) stats_.resent += std::min(sent_, end) + 1 - first_;
+  if (sent_ > former_end) stats_.resent += std::min(sent_, end) - former_end;
   sent_ = std::max(sent_, end);
   return Slice(asked_messages_);
 }
 
-size_t SendWindow::NextBatchSize() const {
+size_t SendWindow::NextBatchSize(size_t messages_max) const {
   if (probing_) return 0;
-  if (first_ <= alone_until_) return 1;
-  const size_t limit = std::min<size_t>(batch_limit_, released_ + 1 - first_);
+  if (first_ <= suspects_until_) messages_max = std::min(messages_max, suspects_per_batch_);
+  const size_t limit = std::min<size_t>(messages_max, released_ + 1 - first_);
   size_t count = 1;
-  for (size_t bytes = messages_[0].size(); count < limit; ++count) {
-    bytes += messages_[count].size();
+  for (size_t bytes = messages_[0].bytes.size(); count < limit; ++count) {
+    bytes += messages_[count].bytes.size();
     if (bytes > kBatchBytesMax) break;
   }
   return count;
 }
 
 Parcel SendWindow::Slice(size_t count) const {
-  return {stream_,
-          first_,
-          {messages_.begin(), messages_.begin() + static_cast<ptrdiff_t>(count)},
-          ticket_,
-          since_};
+  Parcel parcel{.stream = stream_, .first = first_, .ticket = ticket_, .since = since_};
+  parcel.messages.reserve(count);
+  for (size_t i = 0; i < count; ++i) parcel.Add(messages_[i].bytes, messages_[i].sign);
+  return parcel;
 }
 
-std::string SendWindow::PopFront() {
+SendWindow::Message SendWindow::PopFront() {
   QUERN_DCHECK(!messages_.empty() && first_ <= released_);
-  std::string bytes = std::move(messages_.front());
+  Message message = std::move(messages_.front());
   messages_.pop_front();
-  bytes_ -= bytes.size() + kWindowEntryBytes;
+  bytes_ -= message.bytes.size() + kWindowEntryBytes;
   ++first_;
-  return bytes;
+  return message;
 }
 
 SendWindow::Outcome SendWindow::OnAnswer(const StatusOr<Confirmation>& answer, Time now) {
@@ -145,22 +155,13 @@ void SendWindow::OnConfirmation(const Confirmation& confirmation, Time now, Outc
     return;
   }
   if (!progress) {
-    return Pause(absl::FailedPreconditionError(
-                     "the consumer confirms nothing: it must return the result of Marks::Apply()"),
-                 now);
-  }
-  // A batch holds up the other messages of its consumer, and must end well within the timeout.
-  if (now - asked_at_ > options_.confirm_timeout / 4) {
-    batch_limit_ = std::max<size_t>(asked_messages_ / 2, 1);
-  } else if (asked_messages_ == batch_limit_) {
-    batch_limit_ = std::min(batch_limit_ * 2, kBatchMessagesMax);
+    Pause(absl::FailedPreconditionError(
+              "the consumer confirms nothing: it must return the result of Marks::Apply()"),
+          now);
   }
 }
 
 void SendWindow::OnError(const Status& error, Time now) {
-  // A slow consumer answers a single message, which it has applied, in time. A whole batch might time
-  // out again and again.
-  batch_limit_ = 1;
   Pause(error, now);
   if (MayPass(error)) return;
   if (probing_) {
@@ -169,7 +170,8 @@ void SendWindow::OnError(const Status& error, Time now) {
     probing_ = true;
     suspicion_ = error;
   } else {
-    alone_until_ = first_ - 1 + asked_messages_;
+    suspects_until_ = first_ - 1 + asked_messages_;
+    suspects_per_batch_ = std::max<size_t>(asked_messages_ / kPartsOfFailedBatch, 1);
   }
 }
 
@@ -181,16 +183,18 @@ void SendWindow::Blame(const Status& why, Time now, Outcome* outcome) {
     return Pause(why, now);
   }
   const uint64_t sequence = first_;
-  outcome->given_up = {sequence, PopFront(), GivenUpAfter(tries_, why)};
+  auto [bytes, sign] = PopFront();
+  outcome->given_up = {sequence, std::move(bytes), GivenUpAfter(tries_, why), sign};
   ++stats_.given_up;
-  alone_until_ = 0;
+  suspects_until_ = 0;
   NoteProgress();
 }
 
 std::optional<Overdue> SendWindow::NextToPark(Time now) {
   if (now < due() || to_park_.ok()) return std::nullopt;
   asked_ = true;
-  return Overdue{stream_, first_, messages_.front(), tries_, to_park_};
+  return Overdue{stream_, first_,   messages_.front().bytes,
+                 tries_,  to_park_, messages_.front().sign};
 }
 
 bool SendWindow::OnParked(const Status& parked, Time now) {
@@ -207,7 +211,7 @@ bool SendWindow::OnParked(const Status& parked, Time now) {
   ++stats_.parked;
   to_park_ = absl::OkStatus();
   may_be_parked_ = false;
-  alone_until_ = 0;
+  suspects_until_ = 0;
   NoteProgress();
   return true;
 }
@@ -234,7 +238,8 @@ void SendWindow::ForgetFailures() {
 std::vector<GivenUp> SendWindow::Abandon(uint64_t sequence, const Status& why) {
   std::vector<GivenUp> given_up;
   for (size_t i = 0; i < messages_.size(); ++i) {
-    if (first_ + i > sequence) given_up.push_back({first_ + i, std::move(messages_[i]), why});
+    auto& [bytes, sign] = messages_[i];
+    if (first_ + i > sequence) given_up.push_back({first_ + i, std::move(bytes), why, sign});
   }
   stats_.given_up += given_up.size();
   abandoned_ = messages_.size();

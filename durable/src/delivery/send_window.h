@@ -32,7 +32,6 @@ namespace quern::delivery {
 struct WindowOptions {
   size_t messages_max = kWindowDefault;
   size_t bytes_max = kWindowBytesDefault;
-  Duration confirm_timeout = kConfirmTimeoutDefault;
   int tries = kMessageTriesDefault;
   Duration park_after = Duration::max();
   bool stored = false;  // another window may continue from its Record()
@@ -46,12 +45,14 @@ struct Overdue {
   std::string bytes;
   int tries = 0;
   Status why;
+  internal::Sign sign = {};
 };
 
 struct GivenUp {
   uint64_t sequence = 0;
   std::string bytes;
   Status why;
+  internal::Sign sign = {};
 };
 
 class SendWindow {
@@ -69,7 +70,7 @@ class SendWindow {
   SendWindow(const WindowOptions& options, Parcel record);
 
   // Appends a message and returns its number. The owner checks full() first.
-  uint64_t Push(std::string bytes);
+  uint64_t Push(std::string bytes, internal::Sign sign = {});
   // Allows the messages up to `sequence` to be sent. A message that is sent before it is stored could
   // share its number with another one after a crash.
   void Release(uint64_t sequence);
@@ -79,7 +80,9 @@ class SendWindow {
   void Stamp(uint64_t clock);
 
   // Returns the batch to send now, if there is one. It may be empty: a probe.
-  std::optional<Parcel> Next(Time now);
+  std::optional<Parcel> Next(Time now, size_t messages_max = kBatchMessagesMax);
+  // Returns that batch with further messages, if it has not been sent yet.
+  Parcel Extend(size_t messages_max);
   // Takes the answer to the last batch, or the error of its ask.
   Outcome OnAnswer(const StatusOr<Confirmation>& answer, Time now);
   // Returns the oldest message if it has to be parked now. No batch is sent until OnParked().
@@ -130,9 +133,14 @@ class SendWindow {
   ProducerStats stats() const;
 
  private:
+  struct Message {
+    std::string bytes;
+    internal::Sign sign;
+  };
+
   Parcel Slice(size_t count) const;
-  size_t NextBatchSize() const;
-  std::string PopFront();
+  size_t NextBatchSize(size_t messages_max) const;
+  Message PopFront();
   void OnConfirmation(const Confirmation& confirmation, Time now, Outcome* outcome);
   void OnError(const Status& error, Time now);
   // Counts a try of the oldest message, and gives it up after the last one.
@@ -143,7 +151,7 @@ class SendWindow {
   WindowOptions options_;
   const uint64_t stream_;
   uint64_t first_;
-  std::deque<std::string> messages_;
+  std::deque<Message> messages_;
   size_t bytes_ = 0;
   size_t abandoned_ = 0;  // they stay between first() and last()
   uint64_t released_ = 0;
@@ -154,16 +162,15 @@ class SendWindow {
 
   bool asked_ = false;
   size_t asked_messages_ = 0;
-  Time asked_at_;
-  size_t batch_limit_ = kBatchMessagesFirst;
 
   uint64_t failures_ = 0;  // since the last progress
   Time failing_since_;
   Time paused_until_ = Time::min();
 
-  // The search for a poison message. Messages up to `alone_until_` travel alone. If one of those
-  // fails, it is the suspect until a probe shows whether the consumer works without it.
-  uint64_t alone_until_ = 0;
+  // The search for a poison message. Messages up to `suspects_until_` travel in smaller batches. If
+  // one fails alone, it is the suspect until a probe shows whether the consumer works without it.
+  uint64_t suspects_until_ = 0;
+  size_t suspects_per_batch_ = 1;
   bool probing_ = false;
   Status suspicion_;
   int tries_ = 0;  // of the oldest message

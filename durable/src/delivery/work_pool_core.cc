@@ -40,8 +40,8 @@ Status ValidatePool(const WorkPoolOptions& options, const JobType& type) {
 // The handle of a pool: it admits jobs, and waits by asking the actor.
 class PoolHandle final : public WorkPoolCore {
  public:
-  PoolHandle(const Clock& clock, std::shared_ptr<PoolTally> tally, Ref<PoolOwnerApi> actor)
-      : clock_(clock), tally_(std::move(tally)), actor_(std::move(actor)) {}
+  PoolHandle(std::shared_ptr<PoolTally> tally, Ref<PoolOwnerApi> actor)
+      : tally_(std::move(tally)), actor_(std::move(actor)) {}
 
   // A pool with a name waits for its actor, so that the name is free for its successor.
   ~PoolHandle() override {
@@ -54,22 +54,19 @@ class PoolHandle final : public WorkPoolCore {
   Status Submit(std::shared_ptr<AnyJob> job, Duration timeout) override {
     using Admission = PoolTally::Admission;
     if (Status saved = channel::BeginSend(); !saved.ok()) return saved;
-    NewJob added{std::move(job), CurrentHeaders()};
-    std::optional<Time> deadline;
-    for (;;) {
-      const Admission admission = tally_->Admit(added);
-      if (admission == Admission::kEnded) return tally_->EndedError();
-      if (admission == Admission::kAdmittedFirst) actor_.Tell(Wake{});
-      if (admission != Admission::kFull) return absl::OkStatus();
-      const Time now = clock_.Now();
-      if (!deadline.has_value()) deadline = TimeAfter(now, timeout);
-      Status waited = *deadline > now ? Ask(Await{Await::Event::kRoom}, *deadline - now)
-                                      : absl::DeadlineExceededError("");
-      if (absl::IsDeadlineExceeded(waited)) {
-        return absl::ResourceExhaustedError(tally_->label() + " is full: " + tally_->Backlog());
-      }
-      if (!waited.ok()) return waited;
+    const bool may_wait = timeout > Duration::zero();
+    uint64_t place = 0;
+    const Admission admission =
+        tally_->Admit({std::move(job), CurrentHeaders()}, may_wait ? &place : nullptr);
+    if (admission == Admission::kEnded) return tally_->EndedError();
+    if (admission == Admission::kAdmittedFirst) actor_.Tell(Wake{});
+    if (admission != Admission::kFull) return absl::OkStatus();
+    if (may_wait) {
+      Status waited = Ask(Await{Await::Event::kRoom, place}, timeout);
+      if (tally_->Leave(place) == nullptr) return absl::OkStatus();
+      if (!absl::IsDeadlineExceeded(waited)) return waited;
     }
+    return absl::ResourceExhaustedError(tally_->label() + " is full: " + tally_->Backlog());
   }
 
   Status Flush(Duration timeout) override {
@@ -102,7 +99,6 @@ class PoolHandle final : public WorkPoolCore {
     return absl::IsUnavailable(answer) ? tally_->EndedError() : answer;
   }
 
-  const Clock& clock_;  // read only while the pool has not ended
   const std::shared_ptr<PoolTally> tally_;
   const Ref<PoolOwnerApi> actor_;
 };
@@ -116,7 +112,7 @@ StatusOr<std::unique_ptr<WorkPoolCore>> WorkPoolCore::Open(System& system, WorkP
   auto tally = std::make_shared<PoolTally>(std::move(options));
   auto actor = SpawnPool(system, tally, std::move(type));
   if (!actor.ok()) return Prefixed("open work pool", actor.status());
-  return std::make_unique<PoolHandle>(system.clock(), std::move(tally), *std::move(actor));
+  return std::make_unique<PoolHandle>(std::move(tally), *std::move(actor));
 }
 
 }  // namespace quern::delivery

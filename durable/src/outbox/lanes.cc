@@ -41,7 +41,8 @@ std::vector<delivery::Parcel> SplitByStream(LaneRecord record, uint64_t last) {
     if (end <= begin || end > messages.size()) return {};
     if (first == 0 || first > last || end - begin - 1 > last - first) return {};
     parcels.push_back({stream, first});
-    for (size_t m = begin; m < end; ++m) parcels.back().messages.push_back(std::move(messages[m]));
+    for (size_t m = begin; m < end; ++m)
+      parcels.back().Add(std::move(messages[m]), record.unconfirmed.SignAt(m));
   }
   parcels.front().parks = record.unconfirmed.parks;
   parcels.front().refused_since = record.unconfirmed.refused_since;
@@ -102,7 +103,7 @@ Status Lanes::Fits(const std::vector<Outgoing>& messages) const {
   std::map<Address, size_t> counts;
   size_t bytes = 0;
   size_t longest = 0;
-  for (const auto& [to, message] : messages) {
+  for (const auto& [to, message, sign] : messages) {
     if (message.size() > kDurableMessageBytesMax) {
       return WithReason(absl::InvalidArgumentError(absl::StrCat(
                             "the message ", to.type, " has ", message.size(),
@@ -138,16 +139,18 @@ Status Lanes::Fits(const std::vector<Outgoing>& messages) const {
 void Lanes::Push(std::vector<Outgoing> messages, WallTime now) {
   last_ = std::max(last_, delivery::TicketAt(now));
   const uint64_t first = last_ + 1;
-  for (auto& [to, message] : messages) {
+  for (auto& [to, message, sign] : messages) {
     const auto found = lanes_.find(to);
-    Lane& lane = found != lanes_.end() ? found->second : Begin(to, {{StreamOf(to), first}});
+    Lane* known = found != lanes_.end() ? &found->second : nullptr;
+    if (known == nullptr) known = &Begin(to, {{StreamOf(to), first}});
+    Lane& lane = *known;
     if (IsInherited(lane.newest())) lane.later.push_back({StreamOf(to), first});
     if (lane.later.empty()) {
-      last_ = std::max(last_, lane.window.Push(std::move(message)));
+      last_ = std::max(last_, lane.window.Push(std::move(message), sign));
     } else {
       delivery::Parcel& parcel = lane.later.back();
       last_ = std::max(last_, parcel.first + parcel.messages.size());
-      parcel.messages.push_back(std::move(message));
+      parcel.Add(std::move(message), sign);
     }
   }
 }
@@ -157,11 +160,12 @@ LanesRecord Lanes::BeginWrite() {
   ++last_write_;
   for (auto& [to, lane] : lanes_) {
     LaneRecord& written = record.lanes.emplace_back(LaneRecord{to, lane.window.Record()});
-    std::vector<std::string>& messages = written.unconfirmed.messages;
+    delivery::Parcel& all = written.unconfirmed;
     for (const delivery::Parcel& parcel : lane.later) {
       written.changes.push_back(
-          {static_cast<uint32_t>(messages.size()), parcel.stream, parcel.first});
-      messages.insert(messages.end(), parcel.messages.begin(), parcel.messages.end());
+          {static_cast<uint32_t>(all.messages.size()), parcel.stream, parcel.first});
+      for (size_t i = 0; i < parcel.messages.size(); ++i)
+        all.Add(parcel.messages[i], parcel.SignAt(i));
     }
     lane.failure_written = lane.failing_since != kNever;
     if (lane.failure_written) written.failing_since = wall_.ToStored(lane.failing_since);
@@ -196,11 +200,11 @@ void Lanes::OnWritten(uint64_t write) {
   }
 }
 
-std::vector<Lanes::Send> Lanes::Next(Time now) {
+std::vector<Lanes::Send> Lanes::Next(Time now, size_t messages_max) {
   std::vector<Send> sends;
   for (auto& [to, lane] : lanes_) {
     if (!lane.stored) continue;
-    auto parcel = lane.window.Next(now);
+    auto parcel = lane.window.Next(now, messages_max);
     if (!parcel) continue;
     parcel->ticket = last_stored_;
     parcel->since = parcel->first;
@@ -212,6 +216,18 @@ std::vector<Lanes::Send> Lanes::Next(Time now) {
         {closing.to, id, delivery::CloseOf(closing.stream, closing.ticket), /*urgent=*/true});
   }
   return sends;
+}
+
+void Lanes::Extend(Send& send, size_t messages_max) {
+  if (!Has(send.to, send.lane)) return;
+  send.parcel = lanes_.at(send.to).window.Extend(messages_max);
+  send.parcel.ticket = last_stored_;
+  send.parcel.since = send.parcel.first;
+}
+
+bool Lanes::Has(const Address& to, uint64_t lane) const {
+  const auto found = lanes_.find(to);
+  return found != lanes_.end() && found->second.id == lane;
 }
 
 std::vector<Address> Lanes::TakeSlow(Time now) {

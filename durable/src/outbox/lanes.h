@@ -34,6 +34,7 @@ namespace quern::outbox {
 struct Outgoing {
   Address to;
   std::string bytes;
+  internal::Sign sign = {};
 };
 
 class Lanes {
@@ -84,7 +85,10 @@ class Lanes {
   void OnWritten() { OnWritten(last_write_); }
 
   // Returns the batches and the closes to send now.
-  std::vector<Send> Next(Time now);
+  std::vector<Send> Next(Time now, size_t messages_max = kBatchMessagesMax);
+  // Adds further messages to a batch that has not been sent yet, unless its lane has ended.
+  void Extend(Send& send, size_t messages_max);
+  bool Has(const Address& to, uint64_t lane) const;
   Event OnAnswer(const Address& to, uint64_t lane, const StatusOr<Confirmation>& answer, Time now);
 
   // Has the meaning of ProducerOptions::park_after, for all lanes.

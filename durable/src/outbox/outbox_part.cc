@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "delivery/retry.h"
+#include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/handler_end.h"
 #include "quern/runtime/internal/record_format.h"
 #include "schedule/wake_up.h"
@@ -24,6 +25,16 @@ OutboxPart::OutboxPart(GrainBase* grain, internal::OwnActivation own,
     : RecordPart(grain, internal::kOutboxPart),
       grain_(own),
       relay_(own.system(), own.id(), own.epoch(), std::move(types)) {}
+
+// The wake-up would come only after seconds. An activation that adds no message does not call its successor, so a
+// grain that keeps ending causes no loop.
+OutboxPart::~OutboxPart() {
+  if (!has_added_ || !grain_.state_lost().ok() || internal::IsStopping(grain_.system())) return;
+  if (relay_.WithLanes([](const Lanes& lanes) { return lanes.stats().unconfirmed; }) == 0) return;
+  const HeaderScope no_headers{Headers()};
+  const GrainId& id = grain_.id();
+  grain_.system().Grain<internal::WakeStateApi>(id.key, id.kind).Tell(internal::WakeState{});
+}
 
 void OutboxPart::Stage(StatusOr<Outgoing> message) {
   NoteUnsaved();
@@ -111,6 +122,7 @@ StatusOr<internal::PartChange> OutboxPart::Collect(bool /*clears*/) {
   if (!mistake_.ok()) return SaveError(mistake_);
   is_in_record_ = true;
   if (staged_.empty()) return internal::PartChange();
+  has_added_ = true;
   // Shared by the two steps.
   const auto messages = std::make_shared<std::vector<Outgoing>>(std::exchange(staged_, {}));
   const auto push = [this, messages] {

@@ -22,6 +22,7 @@ namespace quern::outbox {
 class OutboxPart final : public internal::RecordPart, public internal::ErasablePart {
  public:
   OutboxPart(GrainBase* grain, internal::OwnActivation own, std::vector<MessageType> types);
+  ~OutboxPart() override;
 
   // Adds a message to the next save, or makes that save fail.
   void Stage(StatusOr<Outgoing> message);
@@ -53,6 +54,8 @@ class OutboxPart final : public internal::RecordPart, public internal::ErasableP
   LaneRows rows_;
   bool is_in_record_ =
       false;  // a program without an outbox can read the record until its first save
+
+  bool has_added_ = false;  // messages, in this activation
 
   // The messages for the next save, and the first mistake in them.
   std::vector<Outgoing> staged_;

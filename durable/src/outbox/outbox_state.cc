@@ -11,17 +11,16 @@ OutboxState::OutboxState(GrainBase* grain, std::vector<MessageType> types) {
   if (const std::optional<internal::OwnActivation> own = internal::OwnActivation::Get()) {
     part_ = std::make_unique<OutboxPart>(grain, *own, std::move(types));
   } else {
-    std::vector<std::string> names;
-    names.reserve(types.size());
-    for (const MessageType& type : types) names.push_back(type.name);
-    internal::ReleaseCheck::NoteOutbox(std::move(names));
+    internal::OutboxTypes listed;
+    for (const MessageType& type : types) listed.emplace(type.name, type.sign);
+    internal::ReleaseCheck::NoteOutbox(std::move(listed));
   }
 }
 
 OutboxState::~OutboxState() = default;
 
 void OutboxState::Stage(const internal::Cell* receiver, std::string type, std::string bytes,
-                        const Status& encoded) {
+                        internal::Sign sign, const Status& encoded) {
   if (part_ == nullptr) return;
   if (!encoded.ok()) return part_->Stage(internal::CannotStore("send: the message", encoded));
   const std::optional<GrainId> to =
@@ -31,7 +30,8 @@ void OutboxState::Stage(const internal::Cell* receiver, std::string type, std::s
         "the receiver of " + type + " is neither a grain nor a name from quern::Named()"));
   }
   if (const Status valid = to->Validate(); !valid.ok()) return part_->Stage(valid);
-  part_->Stage(Outgoing{{to->kind, to->key, std::move(type)}, std::move(bytes)});
+  sign = internal::SignBeside(sign, bytes);
+  part_->Stage(Outgoing{{to->kind, to->key, std::move(type)}, std::move(bytes), sign});
 }
 
 size_t OutboxState::Discard(const GrainId& receiver) {

@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "delivery/batch_slots.h"
 #include "delivery/parked.h"
-#include "outbox/batch_slots.h"
 #include "outbox/waiting_closes.h"
 #include "quern/channel/schedule/limits.h"
 #include "quern/runtime/header_scope.h"
@@ -19,6 +19,8 @@
 
 namespace quern::outbox {
 namespace {
+
+using delivery::BatchSlots;
 
 // Forked processes, and the systems of a test, draw the same random numbers, so the grain and the time
 // take part.
@@ -49,7 +51,10 @@ struct LaneParked {
 };
 struct SlotTaken {
   uint64_t lane = 0;
-  BatchSlots::Slot slot;
+  StatusOr<BatchSlots::Slot> slot;
+};
+struct BatchOverdue {
+  uint64_t lane = 0;
 };
 struct Alarm {};
 // A close has waited for a batch in vain, or that batch has not delivered it.
@@ -64,7 +69,7 @@ constexpr Duration kCloseWaitsForBatch = std::chrono::milliseconds(50);
 std::string OutboxRoute(const std::string& type) { return "outbox\n" + type; }
 
 class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(SlotTaken),
-                                void(Alarm), void(CloseAlone)> {
+                                void(BatchOverdue), void(Alarm), void(CloseAlone)> {
  public:
   RelayActor(System* system, GrainId grain, std::vector<MessageType> types,
              std::shared_ptr<SharedLanes> shared)
@@ -107,6 +112,9 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
     const bool has_closed = replied.answer.ok() && replied.answer->has_closed.value_or(false);
     if (const auto batch = batches_.extract(replied.lane)) {
       if (batch.mapped().timer != 0) Cancel(batch.mapped().timer);
+      if (const auto found = senders_.find(replied.lane); found != senders_.end()) {
+        found->second.turns.End(batch.mapped().messages, replied.answer, system_.clock().Now());
+      }
       for (const WaitingCloses::Close& close : batch.mapped().closes) close.done(has_closed);
     }
     absl::ReleasableMutexLock lock(&shared_->mutex);
@@ -131,8 +139,14 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
   void On(SlotTaken taken) {
     const HeaderScope no_headers{Headers()};
     Shipment& batch = batches_.at(taken.lane);
-    batch.slot = std::move(taken.slot);
-    Ask(batch);
+    if (!taken.slot.ok()) return On(Replied{batch.send.to, taken.lane, taken.slot.status()});
+    AskInSlot(batch, *std::move(taken.slot));
+  }
+
+  void On(const BatchOverdue& overdue) {
+    const auto batch = batches_.find(overdue.lane);
+    if (batch == batches_.end()) return;
+    senders_.at(overdue.lane).turns.NoteOverdue(batch->second.messages, system_.clock().Now());
   }
 
   void On(const CloseAlone& alone) {
@@ -147,10 +161,14 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
   // A batch that waits for a slot, or is under way.
   struct Shipment {
     Lanes::Send send;
-    BatchSlots::Slot slot = nullptr;
+    size_t messages = 0;
     PendingAsk ask = {};                            // it would delay the leave of the node
     std::vector<WaitingCloses::Close> closes = {};  // of other grains, which it carries
-    TimerId timer = 0;                              // of a close that waits for a batch
+    TimerId timer = 0;                              // until it is overdue, or a close is sent alone
+  };
+  struct LaneSender {
+    Address to;
+    BatchSlots::Sender turns;
   };
 
   void SendWhatIsDue() {
@@ -158,14 +176,16 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
     const HeaderScope no_headers{Headers()};
     const Time now = system_.clock().Now();
     absl::ReleasableMutexLock lock(&shared_->mutex);
-    std::vector<Lanes::Send> sends = shared_->lanes.Next(now);
+    std::vector<Lanes::Send> sends = shared_->lanes.Next(now, /*messages_max=*/1);
     std::vector<Lanes::Park> parks = shared_->lanes.NextToPark(now);
     const bool trim = shared_->lanes.TakeTrim(now);
     const std::vector<Address> slow = shared_->lanes.TakeSlow(now);
     const Time next = shared_->lanes.NextEvent();
     unconfirmed_.Set(shared_->lanes.stats().unconfirmed);
     stalled_.Set(grain_, shared_->lanes.stalled(now));
+    const std::vector<uint64_t> ended = EndedLanes(shared_->lanes);
     lock.Release();
+    for (const uint64_t lane : ended) senders_.erase(lane);
     for (Lanes::Send& send : sends) Enqueue(std::move(send));
     for (Lanes::Park& park : parks) Park(std::move(park));
     for (const Address& to : slow) {
@@ -183,16 +203,47 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
     alarm_at_ = next;
   }
 
+  std::vector<uint64_t> EndedLanes(const Lanes& lanes) const {
+    std::vector<uint64_t> ended;
+    for (const auto& [lane, sender] : senders_) {
+      if (!batches_.contains(lane) && !lanes.Has(sender.to, lane)) ended.push_back(lane);
+    }
+    return ended;
+  }
+
+  BatchSlots::Sender& SenderOf(const Lanes::Send& send) {
+    auto found = senders_.find(send.lane);
+    if (found == senders_.end()) {
+      BatchSlots::Sender turns = system_.Service<BatchSlots>().Join(
+          send.to.receiver().ToString(), kConfirmTimeoutDefault, kOutboxBatchesPerReceiverMax);
+      found = senders_.emplace(send.lane, LaneSender{send.to, std::move(turns)}).first;
+    }
+    return found->second.turns;
+  }
+
   void Enqueue(Lanes::Send send) {
     const uint64_t lane = send.lane;
     Shipment& batch = batches_[lane] = {std::move(send)};
-    if (batch.send.parcel.first == 0 && WaitForBatch(batch)) return;
-    if (batch.send.urgent) return Ask(batch);
-    const auto later = lifetime_.Guard([self = Self(), lane](BatchSlots::Slot slot) {
+    if (batch.send.parcel.first == 0) {
+      if (!WaitForBatch(batch)) Ask(batch);
+      return;
+    }
+    const auto later = lifetime_.Guard([self = Self(), lane](StatusOr<BatchSlots::Slot> slot) {
       self.Tell(SlotTaken{lane, std::move(slot)});
     });
-    batch.slot = system_.Service<BatchSlots>().Take(batch.send.to.receiver(), later);
-    if (batch.slot != nullptr) Ask(batch);
+    BatchSlots::Sender& sender = SenderOf(batch.send);
+    BatchSlots::Slot slot = batch.send.urgent ? sender.TakeAtOnce() : sender.Take(later);
+    if (slot != nullptr) AskInSlot(batch, std::move(slot));
+  }
+
+  void AskInSlot(Shipment& batch, BatchSlots::Slot slot) {
+    const size_t messages_max = SenderOf(batch.send).Begin(std::move(slot), system_.clock().Now());
+    absl::ReleasableMutexLock lock(&shared_->mutex);
+    shared_->lanes.Extend(batch.send, messages_max);
+    lock.Release();
+    batch.messages = batch.send.parcel.messages.size();
+    batch.timer = After(kConfirmTimeoutDefault, BatchOverdue{batch.send.lane});
+    Ask(batch);
   }
 
   // Returns false if the close has to be sent now.
@@ -262,8 +313,9 @@ class RelayActor : public Actor<RelayApi, void(Replied), void(LaneParked), void(
   WaitingCloses& closes_;
   schedule::GaugeShare unconfirmed_;
   schedule::StalledGrains& stalled_;
-  Deferred<void> waiter_;                 // the grain has one write at a time
-  std::map<uint64_t, Shipment> batches_;  // by lane
+  Deferred<void> waiter_;                   // the grain has one write at a time
+  std::map<uint64_t, Shipment> batches_;    // by lane
+  std::map<uint64_t, LaneSender> senders_;  // likewise
   support::Lifetime lifetime_;
   TimerId alarm_ = 0;
   Time alarm_at_ = kNever;

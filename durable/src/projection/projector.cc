@@ -190,7 +190,8 @@ class Projector : public Actor<Protocol<void(Advance)>> {
     PageResult handled = plan_->to_sql ? ToSql(page) : ToGrain(system, page);
     if (page.events.empty()) handled.position = page.last;
     if (handled.position <= page.offset.position) {
-      if (absl::IsDeadlineExceeded(handled.error))
+      // Among many events, even a rare exception of the receiver would fail each attempt.
+      if (absl::IsDeadlineExceeded(handled.error) || absl::IsUnknown(handled.error))
         pace_.OnFailed(page.events.size(), system.clock().Now() - began);
       return handled.error;
     }

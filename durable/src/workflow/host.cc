@@ -8,6 +8,7 @@
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/helper_actor.h"
+#include "quern/runtime/internal/quarantine.h"
 #include "quern/runtime/internal/release_check.h"
 #include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/internal/system_access.h"
@@ -67,21 +68,21 @@ class Runner final : public Actor<Protocol<void(Resume)>> {
   const std::shared_ptr<Replay> replay_;
 };
 
-SpawnOptions RunnerOptions() {
-  static const auto* const marks = new std::shared_ptr<const Extensions>(
-      std::make_shared<Extensions>(Extensions()
-                                       .With(std::make_shared<internal::HelperActor>())
-                                       .With(std::make_shared<internal::RunsProgramCode>())));
-  return {.dependencies = *marks};
+SpawnOptions RunnerOptions(const GrainId& id) {
+  return {.dependencies = std::make_shared<Extensions>(
+              Extensions()
+                  .With(std::make_shared<internal::HelperActor>())
+                  .With(std::make_shared<internal::RunsProgramCode>())
+                  .With(std::make_shared<internal::WorksForGrain>(internal::WorksForGrain{id})))};
 }
 
 // Returns why the program would stall a stored workflow, or fail to give its result.
 Status RehearseStored(System& system, const std::shared_ptr<const Program>& program,
                       const GrainId& id, std::string_view bytes) {
-  const auto record = FromBytes<StatusOr<Record>>(std::string(bytes));
+  const auto record = FromBytes<StatusOr<Record>>(Value{std::string(bytes)});
   if (!record.ok()) return record.status();
   if (record->stage == Stage::kEnded && record->result.code == 0) {
-    const Status read = program->try_decode("", record->result.bytes);
+    const Status read = program->try_decode("", record->result.value());
     return read.ok() ? read
                      : internal::Reworded(
                            read, absl::StrCat("its result does not parse: ", read.message()));
@@ -89,7 +90,7 @@ Status RehearseStored(System& system, const std::shared_ptr<const Program>& prog
   if (!IsUnderWay(*record)) return absl::OkStatus();
   Status runs = Replay(system, id, program, *record).Rehearse();
   for (const Signal& signal : record->signals)
-    runs.Update(program->try_decode(signal.type, signal.bytes));
+    runs.Update(program->try_decode(signal.type, {signal.bytes, signal.sign}));
   return runs.ok()
              ? runs
              : internal::Reworded(runs, absl::StrCat("the workflow would stall: ", runs.message()));
@@ -196,8 +197,9 @@ Status Host::Impl::Advance(bool has_changed) {
 void Host::Impl::StartRun() {
   StopRun();
   replay_ = std::make_shared<Replay>(own_->system(), own_->id(), program_, *state_);
-  runner_ =
-      own_->system().SpawnUnnamed<Runner>(RunnerOptions(), replay_).value_or(Ref<Runner::Api>());
+  runner_ = own_->system()
+                .SpawnUnnamed<Runner>(RunnerOptions(own_->id()), replay_)
+                .value_or(Ref<Runner::Api>());
   if (!runner_ || runner_.Tell(workflow::Resume{}) != TellResult::kAccepted) replay_->Interrupt();
 }
 
@@ -267,7 +269,7 @@ void Host::Impl::Answer() {
   if (IsTransient(status))
     return owner_.AnswerAll(
         absl::FailedPreconditionError("the workflow has failed: " + status.ToString()));
-  owner_.AnswerAll(status.ok() ? Bytes(state_->result.bytes) : status);
+  owner_.AnswerAll(status.ok() ? Bytes(state_->result.value()) : status);
 }
 
 void Host::Impl::OnDeactivate() {

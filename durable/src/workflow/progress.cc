@@ -61,8 +61,8 @@ WorkflowPhase PhaseOf(const Record& record) {
 
 }  // namespace
 
-Outcome Outcome::Of(StatusOr<std::string> result) {
-  if (result.ok()) return {0, *std::move(result)};
+Outcome Outcome::Of(Bytes result) {
+  if (result.ok()) return {0, std::move(result->bytes), result->sign};
   const std::string text(result.status().message());
   return {result.status().raw_code(), std::string(internal::Utf8Prefix(text, kErrorBytesMax))};
 }
@@ -107,42 +107,43 @@ StatusOr<WorkflowInfo> DescribeStored(StateSnapshot snapshot) {
   const StatusOr<internal::RecordContent> content = internal::DecodeRecord(std::move(snapshot));
   if (!content.ok()) return content.status();
   if (!content->parts.contains(internal::kWorkflowPart)) return NotStarted();
-  const auto record = FromBytes<StatusOr<Record>>(content->value.bytes);
+  const auto record = FromBytes<StatusOr<Record>>(Value{content->value.bytes});
   return record.ok() ? Describe(*record) : record.status();
 }
 
 // ---- Progress
 
-StatusOr<bool> Progress::Start(std::string input, uint64_t digest) {
+StatusOr<bool> Progress::Start(Value input, uint64_t digest) {
   if (record_.stage != Stage::kUnstarted) {
     if (digest == record_.digest) return false;
     return absl::AlreadyExistsError("a workflow with this key was started with another input");
   }
-  if (BytesOf(record_) + input.size() > kWorkflowBytesMax) return Full();
+  if (BytesOf(record_) + input.bytes.size() > kWorkflowBytesMax) return Full();
   record_.digest = digest;
   record_.started = now_;
   Begin(std::move(input));
   return true;
 }
 
-void Progress::Begin(std::string input) {
+void Progress::Begin(Value input) {
   record_.id = absl::StrCat(absl::Hex(random_.Next(), absl::kZeroPad16));
   absl::StrAppend(&record_.id, absl::Hex(random_.Next(), absl::kZeroPad16));
   record_.version = program_.version;
-  record_.input = std::move(input);
+  record_.input = std::move(input.bytes);
+  record_.input_sign = input.sign;
   record_.entries.clear();
   if (record_.cancellation == Cancellation::kDelivered) record_.cancellation = Cancellation::kNone;
   Wait(std::nullopt);
 }
 
-Status Progress::AddSignal(std::string_view type, std::string bytes) {
+Status Progress::AddSignal(std::string_view type, Value signal) {
   if (record_.stage == Stage::kEnded)
     return absl::FailedPreconditionError("the workflow has ended");
-  if (bytes.size() > kWorkflowBytesMax / 2) return Full();
-  if (BytesOf(record_.signals) + bytes.size() > kWorkflowBytesMax / 2)
+  if (signal.bytes.size() > kWorkflowBytesMax / 2) return Full();
+  if (BytesOf(record_.signals) + signal.bytes.size() > kWorkflowBytesMax / 2)
     return absl::ResourceExhaustedError(
         absl::StrCat("the workflow has ", record_.signals.size(), " unread signals"));
-  record_.signals.push_back({std::string(type), std::move(bytes), now_});
+  record_.signals.push_back({std::string(type), std::move(signal.bytes), now_, signal.sign});
   if (record_.stage == Stage::kUnstarted)
     record_.due = schedule::WallTimeAfter(now_, program_.keep_result);
   return absl::OkStatus();
@@ -182,7 +183,7 @@ void Progress::Take(const End& end) {
     return Stall(end.outcome.bytes, absl::IsOutOfRange(end.outcome.status()));
   const size_t bytes = end.wait.empty() ? end.outcome.bytes.size() : BytesOf(record_);
   if (bytes > kWorkflowBytesMax) return Stall(std::string(Full().message()), /*needs_retry=*/true);
-  if (end.cause == End::kRestarts) return Begin(end.outcome.bytes);
+  if (end.cause == End::kRestarts) return Begin(end.outcome.value());
   if (end.cause == End::kReturned) return Finish(end.outcome);
   record_.entries.insert(end.wait.begin(), end.wait.end());
   Wait(std::nullopt);
@@ -194,6 +195,7 @@ void Progress::Finish(Outcome result) {
   record_.due = schedule::WallTimeAfter(now_, program_.keep_result);
   record_.result = std::move(result);
   record_.input.clear();
+  record_.input_sign.reset();
   record_.signals.clear();
   if (record_.result.code == 0) record_.entries.clear();
   for (auto& [position, entry] : record_.entries) {
@@ -250,7 +252,7 @@ bool Progress::Resolve(Entry& entry) {
   if (Cancels(record_.cancellation, entry)) {
     entry.outcome = Outcome::Of(absl::CancelledError("the workflow was cancelled"));
   } else if (signal != record_.signals.end()) {
-    entry.outcome = {0, std::move(signal->bytes)};
+    entry.outcome = {0, std::move(signal->bytes), signal->sign};
     record_.signals.erase(signal);
   } else if (entry.due > now_ || entry.sort < Sort::kSleep) {
     return entry.due <= now_;

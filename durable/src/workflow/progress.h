@@ -23,8 +23,8 @@ class Progress {
       : record_(record), program_(program), now_(now), random_(random) {}
 
   // These fail as the messages do, and then change nothing. Start() returns false if it has joined.
-  StatusOr<bool> Start(std::string input, uint64_t digest);
-  Status AddSignal(std::string_view type, std::string bytes);
+  StatusOr<bool> Start(Value input, uint64_t digest);
+  Status AddSignal(std::string_view type, Value signal);
   void Retry();
 
   //   OUT_OF_RANGE  The record is full.
@@ -39,7 +39,7 @@ class Progress {
   bool BeginRun();
 
  private:
-  void Begin(std::string input);
+  void Begin(Value input);
   void Finish(Outcome result);
   void Wait(std::optional<WallTime> due);
   void Stall(std::string why, bool needs_retry);

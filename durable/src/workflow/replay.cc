@@ -11,6 +11,7 @@
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/handler_access.h"
+#include "quern/runtime/internal/quarantine.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/support/backoff.h"
 #include "schedule/recurrence.h"
@@ -54,7 +55,7 @@ Replay::Replay(System& system, const GrainId& id, std::shared_ptr<const Program>
       number_(internal::RandomOf(system).Next() | 1),
       version_(record.version),
       id_(record.id),
-      input_(record.input),
+      input_{record.input, record.input_sign},
       entries_(record.entries) {}
 
 // Both messages may be repeated.
@@ -135,8 +136,11 @@ void Replay::Try(uint32_t position, const StepPolicy& policy,
   if (!runs_steps() || step.has_ended || step.due > system_.clock().WallNow()) return;
   const Attempt attempt{absl::StrCat(id_, "-", position), static_cast<int>(step.failures) + 1};
   ++open_steps_;
-  std::optional<Bytes> result =
-      Guarded("the step \"" + step.name + "\"", [&] { return work(attempt); });
+  const std::string title = "the step \"" + step.name + "\"";
+  std::optional<Bytes> result;
+  internal::RunAsTrial(title, [&] {
+    if (!is_over_) result = Guarded(title, [&] { return work(attempt); });
+  });
   --open_steps_;
   if (!result.has_value() || leaves_ != 0) return;
   const Status status = result->status();
@@ -183,7 +187,7 @@ Bytes Replay::ResultAt(uint32_t position) {
     if (found.sort >= Sort::kSleep) end_->wait[position] = found;
   }
   if (!continues()) return Leave();
-  return found.outcome.code == 0 ? Bytes(found.outcome.bytes) : found.outcome.status();
+  return found.outcome.code == 0 ? Bytes(found.outcome.value()) : found.outcome.status();
 }
 
 void Replay::EndWith(End::Cause cause, Bytes outcome) {

@@ -80,7 +80,7 @@ class Replay {
   const uint64_t number_;  // never 0
   const uint32_t version_;
   const std::string id_;
-  const std::string input_;
+  const Value input_;
   std::map<uint32_t, Entry> entries_;
   uint32_t next_ = 0;
   int open_steps_ = 0;

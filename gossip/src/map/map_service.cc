@@ -67,7 +67,7 @@ class MapService : public std::enable_shared_from_this<MapService> {
     };
   }
 
-  Status Write(std::string_view key, std::optional<std::string> value);
+  Status Write(std::string_view key, std::optional<std::string> value, uint32_t sign = 0);
   void Put(v1::MapEntries entries) const;
   void OnPut(const Message& message) { Merge(message.payload(), Source::kPut).IgnoreError(); }
   void OnDigest(const Message& message);
@@ -99,14 +99,15 @@ class MapService : public std::enable_shared_from_this<MapService> {
   std::vector<std::weak_ptr<Watcher>> watchers_ ABSL_GUARDED_BY(mutex_);  // and so are their keys
 };
 
-Status MapService::Write(std::string_view key, std::optional<std::string> value) {
+Status MapService::Write(std::string_view key, std::optional<std::string> value, uint32_t sign) {
   if (Status stopped = parts_.bridge->stopped(); !stopped.ok()) return stopped;
   StatusOr<v1::MapEntries> written;
   {
     const absl::MutexLock lock(&mutex_);
     const std::string* const old = replica_.Find(key);
-    const bool changes = old == nullptr ? value.has_value() : *old != value;
-    written = replica_.Write(key, std::move(value));
+    const bool changes =
+        old == nullptr ? value.has_value() : *old != value || replica_.SignAt(key) != sign;
+    written = replica_.Write(key, std::move(value), sign);
     if (!written.ok()) return written.status();
     if (changes) NoteChange(std::string(key));
     // If the step is a correction, peers refuse this write until one of them has confirmed it.
@@ -264,14 +265,16 @@ Status ReplicatedMapBase::Write(std::string_view key, const Payload& value) {
     return absl::InvalidArgumentError(
         "the value is nested too deeply, or has an enum that needs kEnumeratorsOf or "
         "kIsPlainNumber");
-  return service_->Write(key, value.bytes());
+  return service_->Write(key, value.bytes(), value.sign().value_or(0));
 }
 
 Status ReplicatedMapBase::Erase(std::string_view key) { return service_->Write(key, std::nullopt); }
 
-StatusOr<std::string> ReplicatedMapBase::Read(std::string_view key) const {
+StatusOr<Payload> ReplicatedMapBase::Read(std::string_view key) const {
   const absl::MutexLock lock(&service_->mutex_);
-  if (const std::string* value = service_->replica_.Find(key)) return *value;
+  if (const std::string* value = service_->replica_.Find(key))
+    return Payload::Raw({}, *value,
+                        ::quern::internal::SignWithNumber(service_->replica_.SignAt(key)));
   return absl::NotFoundError("the map has no key " + std::string(key));
 }
 
@@ -297,7 +300,7 @@ Status ReplicatedMapBase::Sync(Duration timeout) {
 }
 
 Registration ReplicatedMapBase::Watch(
-    std::function<void(const std::string&, StatusOr<std::string>)> callback) const {
+    std::function<void(const std::string&, StatusOr<Payload>)> callback) const {
   const auto watcher = std::make_shared<Watcher>();
   const auto step = [weak = std::weak_ptr(service_), watcher, callback = std::move(callback),
                      last = std::string()]() mutable {

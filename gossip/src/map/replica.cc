@@ -44,11 +44,13 @@ void Replica::Append(std::string_view key, const Entry& entry, v1::MapEntries& o
   v1::MapEntries::Entry& added = *out.add_entries();
   added.set_key(std::string(key));
   if (entry.value) added.set_value(*entry.value);
+  added.set_sign(entry.sign);
   added.set_stamp(entry.stamp);
   added.set_writer(std::string(entry.writer.view()));
 }
 
-StatusOr<v1::MapEntries> Replica::Write(std::string_view key, std::optional<std::string> value) {
+StatusOr<v1::MapEntries> Replica::Write(std::string_view key, std::optional<std::string> value,
+                                        uint32_t sign) {
   if (Status sizes = CheckSizes(key, value ? value->size() : 0); !sizes.ok()) return sizes;
   clock_.Poll();
   const Time now = clock_.Now();
@@ -57,7 +59,8 @@ StatusOr<v1::MapEntries> Replica::Write(std::string_view key, std::optional<std:
               .writer = self_,
               .stored_at = now,
               .stamped_at = now,
-              .written_here = true};
+              .written_here = true,
+              .sign = sign};
   if (const Entry* old = FindEntry(key)) {
     entry.stamp = std::max(entry.stamp, old->stamp + 1);
     entry.overwritten = old->written_here ? old->overwritten : old->stamp;
@@ -78,6 +81,7 @@ StatusOr<bool> Replica::Merge(const v1::MapEntries::Entry& entry) {
   }
   Entry theirs{std::nullopt, entry.stamp(), *writer, clock_.Now()};
   if (entry.has_value()) theirs.value = entry.value();
+  theirs.sign = entry.sign();
 
   const Entry* const ours = FindEntry(entry.key());
   if (ours == nullptr && IsExpired(theirs)) return false;
@@ -95,7 +99,8 @@ StatusOr<bool> Replica::Merge(const v1::MapEntries::Entry& entry) {
   // Members that each stay within the limit may exceed it together, and must still converge.
   if (Status room = CheckRoom(entry.key(), theirs, 2 * limits::kMapBytesMax); !room.ok())
     return room;
-  const bool changed = ours == nullptr ? theirs.value.has_value() : ours->value != theirs.value;
+  const bool changed = ours == nullptr ? theirs.value.has_value()
+                                       : ours->value != theirs.value || ours->sign != theirs.sign;
   Store(entry.key(), std::move(theirs));
   return changed;
 }
@@ -211,6 +216,11 @@ const Replica::Entry* Replica::FindEntry(std::string_view key) const {
   const auto& entries = buckets_[BucketOf(key)].entries;
   const auto found = entries.find(key);
   return found == entries.end() ? nullptr : &found->second;
+}
+
+uint32_t Replica::SignAt(std::string_view key) const {
+  const Entry* const entry = FindEntry(key);
+  return entry != nullptr ? entry->sign : 0;
 }
 
 const std::string* Replica::Find(std::string_view key) const {

@@ -35,7 +35,8 @@ class Replica {
 
   // Sets a key, or erases it without a value. Returns the entry for the peers. Fails as
   // ReplicatedMap::Set().
-  StatusOr<v1::MapEntries> Write(std::string_view key, std::optional<std::string> value);
+  StatusOr<v1::MapEntries> Write(std::string_view key, std::optional<std::string> value,
+                                 uint32_t sign = 0);
 
   // Merges the entry of a peer. Returns true if the key's value has changed.
   //   INVALID_ARGUMENT     The entry is malformed.
@@ -55,7 +56,8 @@ class Replica {
   void DropExpiredTombstones();
 
   const std::string* Find(std::string_view key) const;
-  std::vector<std::string> Keys() const;  // sorted
+  uint32_t SignAt(std::string_view key) const;  // as in the entry for the peers
+  std::vector<std::string> Keys() const;        // sorted
   size_t size() const { return entries_ - tombstones_; }
 
  private:
@@ -69,6 +71,8 @@ class Replica {
     std::optional<Time> stamped_at{};  // when this copy chose the stamp, if it did
     bool written_here = false;
     uint64_t overwritten = 0;  // the stamp of the last merged entry that an own write replaced
+
+    uint32_t sign = 0;  // of the value
   };
   struct Bucket {
     std::map<std::string, Entry, std::less<>> entries;

@@ -28,6 +28,23 @@ class ByteBudget {
     return true;
   }
 
+  // Counts a message that its sender has accepted, even without room, unless that peer ignores holds.
+  bool Overdraw(const MemberId& peer, size_t bytes) {
+    bytes += limits::kMessageOverheadBytes;
+    size_t& share = shares_[peer];
+    if (share > limits::kPeerOverdraftBytesMax && total_ + bytes > limits::kAllQueuesBytesMax)
+      return false;
+    share += bytes;
+    total_ += bytes;
+    return true;
+  }
+
+  // Returns true if a peer has to be held.
+  bool IsExceededBy(const MemberId& peer) const { return Exceeds(peer, 1); }
+  // Returns true if its hold may end. The margin keeps holds from alternating with each message.
+  bool HasRoomFor(const MemberId& peer) const { return !Exceeds(peer, 2); }
+  bool empty() const { return total_ == 0; }
+
   void Release(const MemberId& peer, size_t bytes) {
     bytes += limits::kMessageOverheadBytes;
     total_ -= bytes;
@@ -35,6 +52,13 @@ class ByteBudget {
   }
 
  private:
+  bool Exceeds(const MemberId& peer, size_t divisor) const {
+    if (total_ <= limits::kPeerQueueBytesMax / divisor) return false;
+    const auto share = shares_.find(peer);
+    return share != shares_.end() && (share->second > limits::kPeerQueueBytesMax / divisor ||
+                                      total_ > limits::kAllQueuesBytesMax);
+  }
+
   absl::flat_hash_map<MemberId, size_t> shares_;
   size_t total_ = 0;
 };

@@ -50,33 +50,54 @@ bool Dispatcher::Accepts(std::string_view type) const {
   return has_inbox_ || type.starts_with(kServicePrefix) || FindHandler(type) != nullptr;
 }
 
-Dispatcher::Route Dispatcher::Admit(const Message& message) {
+Dispatcher::Route Dispatcher::Admit(const Message& message, bool must_be_kept, bool* is_exceeded) {
   const absl::MutexLock lock(&mutex_);
-  if (FindHandler(message.payload().type()) != nullptr) {
-    return handler_budget_.Take(message.from().id, QueuedSizeOf(message)) ? Route::kHandler
-                                                                          : Route::kFull;
-  }
-  if (!has_inbox_) return Route::kNone;
-  if (!inbox_budget_.Take(message.from().id, QueuedSizeOf(message))) return Route::kFull;
+  const bool has_handler = FindHandler(message.payload().type()) != nullptr;
+  if (!has_handler && !has_inbox_) return Route::kNone;
+  ByteBudget& budget = has_handler ? handler_budget_ : inbox_budget_;
+  const MemberId& from = message.from().id;
+  const size_t bytes = QueuedSizeOf(message);
+  const bool is_counted = must_be_kept ? budget.Overdraw(from, bytes) : budget.Take(from, bytes);
+  *is_exceeded = must_be_kept && budget.IsExceededBy(from);
+  if (!is_counted) return Route::kFull;
+  if (has_handler) return Route::kHandler;
   inbox_.push_back(message);
   return Route::kInbox;
 }
 
-void Dispatcher::Dispatch(Message message) {
-  if (message.payload().type().starts_with(kServicePrefix)) return RunService(message);
-  switch (Admit(message)) {
+bool Dispatcher::HasRoomFor(const MemberId& sender, std::string_view type) const {
+  const absl::MutexLock lock(&mutex_);
+  return (FindHandler(type) != nullptr ? handler_budget_ : inbox_budget_).HasRoomFor(sender);
+}
+
+bool Dispatcher::IsDrained() const {
+  const absl::MutexLock lock(&mutex_);
+  return handler_budget_.empty();
+}
+
+bool Dispatcher::Dispatch(Message message, bool must_be_kept) {
+  bool is_exceeded = false;
+  if (message.payload().type().starts_with(kServicePrefix)) {
+    RunService(message);
+    return false;
+  }
+  switch (Admit(message, must_be_kept, &is_exceeded)) {
     case Route::kHandler:
       bridge_->handlers().Post([this, message = std::move(message)] { RunHandler(message); });
-      return;
+      break;
     case Route::kInbox:
-      return inbox_changed_.NotifyAll();
+      inbox_changed_.NotifyAll();
+      break;
     case Route::kNone:
-      return RefuseUnhandled(message);
+      RefuseUnhandled(message);
+      break;
     case Route::kFull:
-      bridge_->Report("queue_full", "messages are dropped: handle them faster, or send requests",
+      bridge_->Report("queue_full",
+                      "messages are dropped: handle them faster, or send them reliably",
                       Describe(message));
       message.Fail(absl::ResourceExhaustedError("the recipient's queue is full")).IgnoreError();
   }
+  return is_exceeded;
 }
 
 void Dispatcher::RunService(const Message& message) {

@@ -46,8 +46,13 @@ class Dispatcher {
   // Returns false if a message of this type would be dropped for the lack of a handler.
   bool Accepts(std::string_view type) const;
 
-  // Executor only.
-  void Dispatch(Message message);
+  // Returns true if the sender has to hold further messages of this type. Without room, it drops or
+  // refuses the message unless that `must_be_kept`. Executor only.
+  bool Dispatch(Message message, bool must_be_kept);
+  // Returns true if that hold may end.
+  bool HasRoomFor(const MemberId& sender, std::string_view type) const;
+  // Returns true if no message waits for a handler.
+  bool IsDrained() const;
 
   StatusOr<Message> Receive(Duration timeout);  // as Gossip::Receive()
 
@@ -61,7 +66,7 @@ class Dispatcher {
   enum class Route : uint8_t { kHandler, kInbox, kNone, kFull };
 
   // Takes the message's room in a budget, and appends it to the inbox if it belongs there.
-  Route Admit(const Message& message);
+  Route Admit(const Message& message, bool must_be_kept, bool* is_exceeded);
   SharedHandler FindHandler(std::string_view type) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   void RunService(const Message& message);
   void RunHandler(const Message& message);

@@ -11,12 +11,14 @@ list(APPEND hdrs
     include/quern/gossip/msgpack.h
     include/quern/gossip/registration.h)
 list(APPEND srcs
+    src/messaging/back_pressure.cc
     src/messaging/bridge.cc
     src/messaging/callback_gate.cc
     src/messaging/dispatcher.cc
     src/messaging/event_queue.cc
     src/messaging/filter.cc
     src/messaging/handler_queue.cc
+    src/messaging/holds.cc
     src/messaging/message.cc
     src/messaging/reception.cc
     src/messaging/roster.cc

@@ -7,15 +7,14 @@
 #include <absl/strings/str_cat.h>
 
 #include "quern/gossip/v1/messaging.pb.h"
+#include "swim/membership.h"
 
 namespace quern::gossip {
 namespace {
 
 constexpr Duration kRetryPause = std::chrono::milliseconds(5);
 
-size_t SizeOf(const Payload& payload) {
-  return payload.type().size() + payload.bytes().size() + limits::kMessageOverheadBytes;
-}
+size_t SizeOf(const Payload& payload) { return payload.type().size() + payload.bytes().size(); }
 
 std::string EncodeError(const Status& error) {
   v1::Answer answer;
@@ -30,6 +29,7 @@ std::string EncodeAnswer(const StatusOr<Payload>& reply, size_t bytes_max) {
   v1::Answer answer;
   answer.set_type(reply->type());
   answer.set_body(reply->bytes());
+  answer.set_sign(reply->sign().value_or(0));
   if (answer.ByteSizeLong() <= bytes_max) return answer.SerializeAsString();
   return EncodeError(absl::FailedPreconditionError(absl::StrCat(
       "the reply has ", answer.ByteSizeLong(), " bytes, and the limit is ", bytes_max)));
@@ -40,23 +40,30 @@ std::string EncodeAnswer(const StatusOr<Payload>& reply, size_t bytes_max) {
 Reception::Reception(Parts parts)
     : parts_(std::move(parts)),
       start_ends_(parts_.bridge->DeadlineAfter(limits::kEarlyMessageWait)),
+      pressure_({parts_.executor, parts_.bridge->clock(), parts_.carrier, parts_.holds,
+                 [this](const MemberId& sender, const std::string& type) {
+                   return early_budget_.HasRoomFor(sender) &&
+                          parts_.dispatcher.HasRoomFor(sender, type);
+                 }}),
       retry_(parts_.executor, [this] { RetryEarly(); }) {}
 
 void Reception::OnPacket(const Packet& packet) { OnCall(packet, nullptr); }
 
 void Reception::OnCall(const Packet& packet, Respond respond) {
   if (packet.bytes.empty() && respond) return respond(std::string());  // see Transmitter::Flush()
-  const MemberId id{packet.from.process_id};
-  Accept(id, parts_.roster.Find(id), packet.bytes, std::move(respond));
+  Accept(packet.from, parts_.roster.Find(MemberId{packet.from.process_id}), packet.bytes,
+         std::move(respond));
 }
 
 void Reception::OnBroadcast(const Member& origin, std::string_view bytes) {
   const SharedMember known = parts_.roster.Find(origin.id);
-  Accept(origin.id, known != nullptr ? known : std::make_shared<Member>(origin), bytes, nullptr);
+  Accept(PeerOf(origin), known != nullptr ? known : std::make_shared<Member>(origin), bytes,
+         nullptr);
 }
 
-void Reception::Accept(const MemberId& id, SharedMember from, std::string_view bytes,
+void Reception::Accept(const Peer& peer, SharedMember from, std::string_view bytes,
                        Respond respond) {
+  const MemberId id{peer.process_id};
   v1::Letter letter;
   if (!letter.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
       letter.type().empty() || letter.type().size() > limits::kTypeNameBytesMax) {
@@ -65,6 +72,7 @@ void Reception::Accept(const MemberId& id, SharedMember from, std::string_view b
     if (respond) respond(EncodeError(absl::DataLossError("the request is malformed")));
     return;
   }
+  if (letter.has_hold()) return parts_.holds.Set(id, letter.type(), letter.hold());
   if (std::ranges::count(letter.except(), parts_.roster.self_id().view()) > 0) return;
   if (letter.number() != 0 && IsDuplicate(id, letter.number())) return;
   if (respond && requests_.size() >= limits::kUnansweredRequestsMax) {
@@ -72,17 +80,26 @@ void Reception::Accept(const MemberId& id, SharedMember from, std::string_view b
     return respond(EncodeError(absl::ResourceExhaustedError("too many requests are unanswered")));
   }
 
-  Arrival arrival{std::move(from), Payload::Raw(letter.type(), std::move(*letter.mutable_body())),
+  const bool must_be_kept = !respond && letter.number() == 0;
+  Arrival arrival{std::move(from),
+                  Payload::Raw(letter.type(), std::move(*letter.mutable_body()),
+                               ::quern::internal::SignWithNumber(letter.sign())),
                   respond ? OpenRequest(id, std::move(respond)) : nullptr,
-                  parts_.bridge->DeadlineAfter(limits::kEarlyMessageWait)};
-  if (!early_.contains(id) && !IsEarly(arrival)) return Deliver(id, std::move(arrival));
-  if (early_bytes_ + SizeOf(arrival.payload) > limits::kEarlyMessageBytesMax) {
+                  parts_.bridge->DeadlineAfter(limits::kEarlyMessageWait), must_be_kept};
+  if (early_.contains(id) || IsEarly(arrival)) return KeepEarly(peer, std::move(arrival));
+  if (Deliver(id, std::move(arrival))) pressure_.Hold(peer, letter.type());
+}
+
+void Reception::KeepEarly(const Peer& peer, Arrival arrival) {
+  const MemberId id{peer.process_id};
+  const size_t bytes = SizeOf(arrival.payload);
+  if (!(arrival.must_be_kept ? early_budget_.Overdraw(id, bytes) : early_budget_.Take(id, bytes))) {
     parts_.bridge->Report("too_early", "messages are dropped: set handlers before Join()");
     if (arrival.slot)
       arrival.slot->Send(absl::ResourceExhaustedError("the recipient is not ready"));
     return;
   }
-  early_bytes_ += SizeOf(arrival.payload);
+  if (early_budget_.IsExceededBy(id)) pressure_.Hold(peer, arrival.payload.type());
   early_[id].push_back(std::move(arrival));
   retry_.SetIfIdle(kRetryPause);
 }
@@ -109,7 +126,7 @@ void Reception::RetryEarly() {
       Arrival& oldest = arrivals.front();
       if (oldest.from == nullptr) oldest.from = parts_.roster.Find(id);
       if (IsEarly(oldest)) break;
-      early_bytes_ -= SizeOf(oldest.payload);
+      early_budget_.Release(id, SizeOf(oldest.payload));
       Deliver(id, std::move(oldest));
     }
   }
@@ -117,16 +134,17 @@ void Reception::RetryEarly() {
   if (!early_.empty()) retry_.Set(kRetryPause);
 }
 
-void Reception::Deliver(const MemberId& id, Arrival arrival) {
+bool Reception::Deliver(const MemberId& id, Arrival arrival) {
   if (arrival.from == nullptr) {
     parts_.bridge->Report("unknown_sender", "a message is dropped: its sender must join first",
                           id.ToString());
     if (arrival.slot) arrival.slot->Send(absl::UnavailableError("the recipient does not list us"));
-    return;
+    return false;
   }
   ++received_;
-  parts_.dispatcher.Dispatch(
-      Message(std::move(arrival.from), std::move(arrival.payload), std::move(arrival.slot)));
+  return parts_.dispatcher.Dispatch(
+      Message(std::move(arrival.from), std::move(arrival.payload), std::move(arrival.slot)),
+      arrival.must_be_kept);
 }
 
 std::shared_ptr<ReplySlot> Reception::OpenRequest(const MemberId& from, Respond respond) {
@@ -141,7 +159,7 @@ std::shared_ptr<ReplySlot> Reception::OpenRequest(const MemberId& from, Respond 
 }
 
 void Reception::Answer(uint64_t request, const MemberId& to, const StatusOr<Payload>& answer) {
-  requests_.extract(request).mapped()(EncodeAnswer(answer, parts_.answer_bytes_max));
+  requests_.extract(request).mapped()(EncodeAnswer(answer, parts_.carrier.packet_bytes_max()));
   parts_.answered(to);
 }
 

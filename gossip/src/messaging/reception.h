@@ -18,6 +18,8 @@
 #include <absl/container/flat_hash_set.h>
 
 #include "carrier/carrier.h"
+#include "messaging/back_pressure.h"
+#include "messaging/byte_budget.h"
 #include "messaging/dispatcher.h"
 #include "messaging/reply_slot.h"
 #include "messaging/roster.h"
@@ -33,7 +35,8 @@ class Reception final : public Receiver, public std::enable_shared_from_this<Rec
     Executor& executor;
     const Roster& roster;
     Dispatcher& dispatcher;
-    size_t answer_bytes_max;
+    Carrier& carrier;
+    Holds& holds;                                   // on what this member sends
     std::function<void(const MemberId&)> answered;  // called with the recipient of each answer
   };
 
@@ -52,14 +55,16 @@ class Reception final : public Receiver, public std::enable_shared_from_this<Rec
     Payload payload;
     std::shared_ptr<ReplySlot> slot;
     Time patience_ends;
+    bool must_be_kept = false;  // it is reliable, and no reply could refuse it
   };
 
-  void Accept(const MemberId& id, SharedMember from, std::string_view bytes, Respond respond);
+  void Accept(const Peer& peer, SharedMember from, std::string_view bytes, Respond respond);
   std::shared_ptr<ReplySlot> OpenRequest(const MemberId& from, Respond respond);
   void Answer(uint64_t request, const MemberId& to, const StatusOr<Payload>& answer);
   bool IsDuplicate(const MemberId& from, uint64_t number);
+  void KeepEarly(const Peer& peer, Arrival arrival);
   bool IsEarly(const Arrival& arrival) const;
-  void Deliver(const MemberId& id, Arrival arrival);
+  bool Deliver(const MemberId& id, Arrival arrival);  // as Dispatcher::Dispatch()
   void RetryEarly();
 
   const Parts parts_;
@@ -67,10 +72,11 @@ class Reception final : public Receiver, public std::enable_shared_from_this<Rec
   absl::flat_hash_map<uint64_t, Respond> requests_;
   uint64_t last_request_ = 0;
   std::map<MemberId, std::deque<Arrival>> early_;  // later messages of a sender wait behind these
-  size_t early_bytes_ = 0;
+  ByteBudget early_budget_;
   absl::flat_hash_set<std::pair<MemberId, uint64_t>> recent_;
   std::deque<std::pair<MemberId, uint64_t>> recent_order_;
   uint64_t received_ = 0;
+  BackPressure pressure_;
   support::Alarm retry_;
 };
 

@@ -84,6 +84,7 @@ StatusOr<Sender::Letter> Sender::Prepare(const Payload& message, const CallOptio
   v1::Letter letter;
   letter.set_type(message.type());
   letter.set_body(message.bytes());
+  letter.set_sign(message.sign().value_or(0));
   if (!options.reliable) letter.set_number(++last_number_);
   for (const MemberId& id : except) letter.add_except(std::string(id.view()));
   return std::make_shared<const std::string>(letter.SerializeAsString());
@@ -120,10 +121,16 @@ Status Sender::Queue(const MemberId& to, Outgoing message) {
   return queues_.Push(to, std::move(message));
 }
 
+Status Sender::QueueUnlessHeld(const MemberId& to, const Payload& message, Letter letter,
+                               bool reliable) {
+  if (Status held = reliable ? holds_.Check(to, message.type()) : Status(); !held.ok()) return held;
+  return Queue(to, {.letter = std::move(letter), .reliable = reliable});
+}
+
 Status Sender::Send(const MemberId& to, const Payload& message, const CallOptions& options) {
   const StatusOr<Letter> letter = Prepare(message, options);
   if (!letter.ok()) return letter.status();
-  return Queue(to, {.letter = *letter, .reliable = options.reliable});
+  return QueueUnlessHeld(to, message, *letter, options.reliable);
 }
 
 StatusOr<std::vector<PeerOutcome<void>>> Sender::SendToMany(const Recipients& to,
@@ -133,7 +140,7 @@ StatusOr<std::vector<PeerOutcome<void>>> Sender::SendToMany(const Recipients& to
   if (!letter.ok()) return letter.status();
   std::vector<PeerOutcome<void>> outcomes;
   for (Member& member : Resolve(to, options)) {
-    Status queued = Queue(member.id, {.letter = *letter, .reliable = options.reliable});
+    Status queued = QueueUnlessHeld(member.id, message, *letter, options.reliable);
     outcomes.push_back({std::move(member), std::move(queued)});
   }
   return outcomes;
@@ -142,6 +149,10 @@ StatusOr<std::vector<PeerOutcome<void>>> Sender::SendToMany(const Recipients& to
 Status Sender::Broadcast(const Payload& message, const CallOptions& options) {
   const StatusOr<Letter> letter = Prepare(message, options, options.except);
   if (!letter.ok()) return letter.status();
+  if (options.reliable) {
+    if (Status held = holds_.Check(kEverybody, message.type(), options.except); !held.ok())
+      return held;
+  }
   return queues_.Push(kEverybody, {.letter = *letter});
 }
 

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "messaging/holds.h"
 #include "messaging/roster.h"
 #include "messaging/send_queues.h"
 #include "quern/gossip/message.h"
@@ -37,6 +38,7 @@ class Sender {
   StatusOr<SharedMember> FindLive(const MemberId& id) const;
 
   SendQueues& queues() { return queues_; }
+  Holds& holds() { return holds_; }
 
  private:
   using Letter = std::shared_ptr<const std::string>;
@@ -46,10 +48,12 @@ class Sender {
                            const std::vector<MemberId>& except = {});
   std::vector<Member> Resolve(const Recipients& to, const CallOptions& options) const;
   Status Queue(const MemberId& to, Outgoing message);
+  Status QueueUnlessHeld(const MemberId& to, const Payload& message, Letter letter, bool reliable);
 
   const std::shared_ptr<Bridge> bridge_;
   const std::shared_ptr<Roster> roster_;
   SendQueues queues_;
+  Holds holds_{bridge_->clock()};
   // It begins at the time, so that a member that restarts with its id repeats no number.
   std::atomic<uint64_t> last_number_ = bridge_->clock().WallNow().time_since_epoch().count();
 };

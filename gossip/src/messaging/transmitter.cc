@@ -15,8 +15,10 @@ constexpr Duration kCallMax = std::chrono::hours(24);
 StatusOr<Payload> DecodeAnswer(const std::string& bytes) {
   v1::Answer answer;
   if (!answer.ParseFromString(bytes)) return absl::DataLossError("the reply is malformed");
-  if (answer.code() == 0) return Payload::Raw(answer.type(), std::move(*answer.mutable_body()));
-  return Status(static_cast<absl::StatusCode>(answer.code()), answer.error());
+  if (answer.code() != 0)
+    return Status(static_cast<absl::StatusCode>(answer.code()), answer.error());
+  return Payload::Raw(answer.type(), std::move(*answer.mutable_body()),
+                      ::quern::internal::SignWithNumber(answer.sign()));
 }
 
 }  // namespace
@@ -123,6 +125,7 @@ void Transmitter::FinishCall(const CallKey& key, StatusOr<Payload> reply) {
 
 void Transmitter::OnMemberLost(const Member& member) {
   unconfirmed_.erase(member.id);
+  parts_.sender.holds().Forget(member.id);
   Drain(member.id);
   const Status lost =
       absl::AbortedError(member.ToString() + " has " + std::string(MemberStateName(member.state)) +

@@ -17,7 +17,8 @@ Engine::Engine(GossipParts parts, Front front)
       front_(std::move(front)),
       random_(parts_.random.Fork(IdOf(parts_.carrier.self()).ToString())),
       stamps_(parts_.clock),
-      flush_(parts_.executor, [this] { ContinueLeave(); }) {}
+      flush_(parts_.executor, [this] { ContinueLeave(); }),
+      finish_(parts_.executor, [this] { FinishLeave(); }) {}
 
 Engine::~Engine() {
   extensions_.reset();
@@ -55,10 +56,9 @@ Status Engine::Start(const GossipOptions& options) {
 }
 
 void Engine::StartMessaging(const Membership::Parts& parts) {
-  reception_ = std::make_shared<Reception>(
-      Reception::Parts{front_.bridge, parts_.executor, front_.roster, front_.dispatcher,
-                       parts_.carrier.packet_bytes_max(),
-                       [this](const MemberId& to) { transmitter_->NoteUnconfirmed(to); }});
+  reception_ = std::make_shared<Reception>(Reception::Parts{
+      front_.bridge, parts_.executor, front_.roster, front_.dispatcher, parts_.carrier,
+      front_.sender.holds(), [this](const MemberId& to) { transmitter_->NoteUnconfirmed(to); }});
   broadcaster_ =
       Broadcaster::Start(*membership_, parts, [this](const Member& origin, std::string_view bytes) {
         if (!extensions_->OnBroadcast(origin, bytes)) reception_->OnBroadcast(origin, bytes);
@@ -127,12 +127,26 @@ void Engine::ContinueLeave() {
   if (!(delivered && reception_->unanswered() == 0) && parts_.clock.Now() < flush_ends_) {
     return flush_.Set(kFlushPause);
   }
-  membership_->Leave([delivered, left = std::move(left_)](const Status& result) {
-    if (!result.ok() || delivered) return left(result);
-    left(
-        absl::DeadlineExceededError("this member has left, but a peer has not confirmed its last "
-                                    "messages within leave_timeout"));
+  membership_->Leave([this, delivered](const Status& result) {
+    leave_result_ = result;
+    if (!delivered) {
+      leave_result_.Update(
+          absl::DeadlineExceededError("this member has left, but a peer has not confirmed its last "
+                                      "messages within leave_timeout"));
+    }
+    flush_ends_ = front_.bridge->DeadlineAfter(membership_->timing().leave_timeout);
+    FinishLeave();
   });
+}
+
+// Peers accept no further message for this member, so its handlers can finish those that are here.
+void Engine::FinishLeave() {
+  if (!front_.dispatcher.IsDrained()) {
+    if (parts_.clock.Now() < flush_ends_) return finish_.Set(kFlushPause);
+    leave_result_.Update(absl::DeadlineExceededError(
+        "this member has left, but has not handled its last messages within leave_timeout"));
+  }
+  std::exchange(left_, nullptr)(leave_result_);
 }
 
 GossipStats Engine::stats() const {

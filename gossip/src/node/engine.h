@@ -65,6 +65,7 @@ class Engine final : private Membership::Observer, private Seeker::Owner {
 
   void StartMessaging(const Membership::Parts& parts);
   void ContinueLeave();
+  void FinishLeave();
 
   const GossipParts parts_;
   const Front front_;
@@ -79,7 +80,9 @@ class Engine final : private Membership::Observer, private Seeker::Owner {
   size_t explicit_joins_ = 0;       // under way; only they end a Disconnect()
   Membership::Done left_;
   Time flush_ends_ = kNever;
+  Status leave_result_;
   support::Alarm flush_;
+  support::Alarm finish_;
 };
 
 }  // namespace quern::gossip

@@ -62,14 +62,16 @@ void Lifecycle::Rediscover() {
 }
 
 Status Lifecycle::Stop(bool announce) {
-  Status result = shared_.bridge->Call<Status>(
-      Bridge::WaitKind::kFinal, [self = shared_from_this(), announce](Done done) {
-        if (self->result_.has_value()) return done(*self->result_);
-        if (self->host_ != nullptr && !self->stopping_) return done(BelongsToNode());
-        self->waiting_.push_back(std::move(done));
-        if (self->stopping_) return;
-        self->BeginStop(announce, absl::UnavailableError("this member has left its cluster"));
-      });
+  const auto stop = [self = shared_from_this(), announce](Done done) {
+    if (self->result_.has_value()) return done(*self->result_);
+    if (self->host_ != nullptr && !self->stopping_) return done(BelongsToNode());
+    self->waiting_.push_back(std::move(done));
+    if (self->stopping_) return;
+    self->BeginStop(announce, absl::UnavailableError("this member has left its cluster"));
+  };
+  Status result;
+  const auto wait = [&] { result = shared_.bridge->Call<Status>(Bridge::WaitKind::kFinal, stop); };
+  announce ? HandlerQueue::Yield(wait) : wait();  // a leave waits for the next handlers
   if (result != BelongsToNode()) shared_.bridge->FinishHandlers();
   return result;
 }

@@ -22,6 +22,21 @@ size_t BytesOf(const HttpCall& call) {
   return bytes;
 }
 
+// A tell has no reply that ends it, so its message holds its place among the calls, too.
+class CreditsOfTell final : public CreditAccount {
+ public:
+  static Credit Join(Credit place, Credit room) {
+    return {new CreditsOfTell(std::move(place), std::move(room)), 0, 0};
+  }
+
+ private:
+  CreditsOfTell(Credit place, Credit room) : place_(std::move(place)), room_(std::move(room)) {}
+  void Return(uint64_t /*flow*/, uint32_t /*cost*/) override { delete this; }
+
+  Credit place_;
+  Credit room_;
+};
+
 }  // namespace
 
 Calls::Calls(System& system, HttpLoop& loop, const PortBudgets& budgets)
@@ -34,7 +49,7 @@ Calls::~Calls() {
   replies_->inbox.Close();
   for (const auto& [key, call] : open_) {
     const auto asker = call.asker.lock();
-    if (asker != nullptr && call.respond != nullptr) asker->GiveUp();
+    if (asker != nullptr) asker->GiveUp();
   }
 }
 
@@ -118,22 +133,28 @@ Status Calls::Send(const CallRequest& request, Key key, Open& call) {
       request.is_direct() ? Credit() : TakeRoom(request.holders, beside + body->memory);
   if (!room.ok()) return room.status();
   const auto complete = [&](void* value) -> StatusOr<Credit> {
-    if (!request.is_direct()) return std::move(room);
-    const StatusOr<EncodedBody> read = request.ReadBody(value);
-    return read.ok() ? TakeRoom(request.holders, beside + read->memory) : read.status();
+    if (request.is_direct()) {
+      const StatusOr<EncodedBody> read = request.ReadBody(value);
+      room = read.ok() ? TakeRoom(request.holders, beside + read->memory) : read.status();
+    }
+    if (!request.is_tell || !room.ok()) return std::move(room);
+    return CreditsOfTell::Join(std::move(call.place), *std::move(room));
   };
   const bool is_json =
       message.entry->reply_value != nullptr && !request.wants_protobuf && !request.is_tell;
-  auto on_reply = [replies = replies_, key, is_json, is_tell = request.is_tell,
-                   client = request.holders.client](EncodedReply& encoded) {
-    Reply reply{.call = key, .status = std::move(encoded.status), .is_json = is_json};
-    if (reply.status.ok() && !is_tell) {
-      reply.size = encoded.body.size();
-      reply.bytes.reserve(reply.size + 1);  // for a line break
-      reply.bytes += encoded.body;
-    }
-    replies->Add(std::move(reply), client);
-  };
+  absl::AnyInvocable<void(EncodedReply&)> on_reply;
+  if (!request.is_tell) {
+    on_reply = [replies = replies_, key, is_json,
+                client = request.holders.client](EncodedReply& encoded) {
+      Reply reply{.call = key, .status = std::move(encoded.status), .is_json = is_json};
+      if (reply.status.ok()) {
+        reply.size = encoded.body.size();
+        reply.bytes.reserve(reply.size + 1);  // for a line break
+        reply.bytes += encoded.body;
+      }
+      replies->Add(std::move(reply), client);
+    };
+  }
   const Status sent =
       TargetOf(request).Ask(*message.entry, {body->bytes, complete, key.first, request.headers,
                                              is_json ? message.reply.shape() : nullptr,
@@ -163,7 +184,6 @@ Status Calls::Run(const CallRequest& request, std::shared_ptr<RouteJob> job, Key
                      nullptr, std::move(on_reply), &call.asker});
 }
 
-// A tell is an ask without a deadline, whose reply is dropped. So it counts as a call in flight.
 void Calls::Begin(const CallRequest& request, std::shared_ptr<RouteJob> job, Time began,
                   Respond respond) {
   const Key key{request.is_tell ? kNever : TimeAfter(began, request.timeout), ++begun_};
@@ -177,12 +197,8 @@ void Calls::Begin(const CallRequest& request, std::shared_ptr<RouteJob> job, Tim
   if (sent.ok())
     sent = job == nullptr ? Send(request, key, call) : Run(request, std::move(job), key, call);
   if (!sent.ok()) return respond(ErrorAnswer(sent));
-  if (request.is_tell) {
-    call.grain = request.route.grain;
-    respond({.status = 202, .content_type = kJsonType, .body = "{}\n"});
-  } else {
-    call.respond = std::move(respond);
-  }
+  if (request.is_tell) return respond({.status = 202, .content_type = kJsonType, .body = "{}\n"});
+  call.respond = std::move(respond);
   Keep(key, std::move(call));
   SetAlarm();
 }
@@ -201,15 +217,9 @@ void Calls::End(Reply& reply) {
   if (!ended) return;
   const Open call = std::move(ended.mapped());
   if (spare_.size() < grains_.size()) spare_.push_back(std::move(ended));
-  if (call.respond != nullptr) {
-    if (reply.status.ok() || reply.size != 0) NoteReplySize(call, reply.size);
-    reply.room = {};  // the connection counts the response
-    call.respond(ResponseOf(call, reply));
-  } else if (!reply.status.ok() && MayWarn()) {
-    system_.logger().Log(
-        LogLevel::kWarn, "a tell from the HTTP port has failed",
-        {{"grain", call.grain}, {"message", call.message->name}, {"why", reply.status}});
-  }
+  if (reply.status.ok() || reply.size != 0) NoteReplySize(call, reply.size);
+  reply.room = {};  // the connection counts the response
+  call.respond(ResponseOf(call, reply));
 }
 
 HttpResponse Calls::ResponseOf(const Open& call, Reply& reply) {

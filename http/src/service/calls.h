@@ -48,8 +48,7 @@ class Calls {
     const ExposedMessage* message;
     const ExposedRoute* own;
     bool wants_protobuf;
-    Respond respond = nullptr;  // null for a tell
-    GrainId grain = {};         // only of a tell
+    Respond respond = nullptr;
     std::weak_ptr<RemoteAsker> asker = {};
     Credit place = {};
     Credit room_for_reply = {};

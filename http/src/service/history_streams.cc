@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <span>
 #include <string>
 #include <vector>
 
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
+#include <absl/strings/str_split.h>
 
 #include "base/text.h"
 #include "quern/runtime/future.h"
@@ -29,6 +31,12 @@ constexpr Duration kHistoryWaitTimeout = std::chrono::seconds(15);
 constexpr Duration kHistoryReadTimeout = std::chrono::seconds(10);
 constexpr Duration kHistoryRetryPause = std::chrono::milliseconds(200);
 
+uint64_t MarkOf(const internal::PastEvent& event) { return event.time.time_since_epoch().count(); }
+
+std::string IdLine(const internal::PastEvent& event) {
+  return absl::StrCat("id: ", event.number, ".", absl::Hex(MarkOf(event)), "\n");
+}
+
 // An event of a type that is not exposed only moves the id.
 Status AppendEvent(const ExposedHistory& history, const internal::PastEvent& event,
                    std::string& out) {
@@ -42,7 +50,7 @@ Status AppendEvent(const ExposedHistory& history, const internal::PastEvent& eve
   if (!value.ok())
     return absl::DataLossError(
         absl::StrCat("event ", event.number, " cannot be read: ", value.status().message()));
-  absl::StrAppend(&out, "id: ", event.number, "\ndata: {\"number\":", event.number, ",\"type\":");
+  absl::StrAppend(&out, IdLine(event), "data: {\"number\":", event.number, ",\"type\":");
   internal::AppendQuoted(type->name, &out);
   out += ",\"time\":";
   internal::AppendJsonTime(event.time, internal::JsonStyle::kPublic, &out);
@@ -50,37 +58,54 @@ Status AppendEvent(const ExposedHistory& history, const internal::PastEvent& eve
   return absl::OkStatus();
 }
 
-uint64_t EndOfPage(const HistoryPage& page) {
-  return page.events.empty() ? page.last : page.events.back().number;
+// Returns true if the next page begins with the event before the cursor.
+bool RereadsEvent(const HistoryCursor& at) {
+  return !at.is_checked && at.after != 0 && at.after != kEndOfHistory;
 }
 
-// Events are missing if they were deleted, or if a restore has set the grain back.
-Status AppendPage(const ExposedHistory& history, uint64_t after, const HistoryPage& page,
+// Appends a page that was read at `at`, and moves that behind it. Events are missing if they were deleted, or if a
+// restore has set the grain back. If the marked event is deleted, a restore cannot be ruled out.
+Status AppendPage(const ExposedHistory& history, const HistoryPage& page, HistoryCursor& at,
                   std::string& out) {
-  if (after == EndOfPage(page)) return absl::OkStatus();
-  uint64_t last = after;
-  for (const internal::PastEvent& event : page.events) {
-    if (std::exchange(last, event.number) + 1 != event.number)
+  std::span<const internal::PastEvent> events = page.events;
+  bool is_in_doubt = at.mark.has_value();
+  if (RereadsEvent(at) && !events.empty() && events.front().number == at.after) {
+    const bool differs = std::exchange(is_in_doubt, false) && at.mark != MarkOf(events.front());
+    absl::StrAppend(&out, IdLine(events.front()), differs ? kLostEvent : "\n");
+    events = events.subspan(1);
+  }
+  for (const internal::PastEvent& event : events) {
+    if (std::exchange(is_in_doubt, false) || at.after + 1 != event.number)
       absl::StrAppend(&out, "id: ", event.number - 1, "\n", kLostEvent);
     if (Status added = AppendEvent(history, event, out); !added.ok()) return added;
+    at.after = event.number;
   }
-  const bool has_lost = page.events.empty() && after != kEndOfHistory;
-  absl::StrAppend(&out, "id: ", EndOfPage(page), "\n", has_lost ? kLostEvent : "\n");
+  if (!events.empty()) absl::StrAppend(&out, IdLine(events.back()), "\n");
+  const bool has_jumped = page.events.empty() && at.after != page.last;
+  if (has_jumped || is_in_doubt)
+    absl::StrAppend(&out, "id: ", page.last, "\n", at.after == kEndOfHistory ? "\n" : kLostEvent);
+  at = {.after = has_jumped ? page.last : at.after, .is_checked = !has_jumped};
   return absl::OkStatus();
 }
 
 }  // namespace
 
-StatusOr<uint64_t> StartOfHistory(const HttpRequest& request) {
+StatusOr<HistoryCursor> StartOfHistory(const HttpRequest& request) {
   const auto parameters = ParseQuery(request.query);
   if (!parameters.ok()) return parameters.status();
   std::string text = Normalized(HttpCall{.parameters = *parameters}.Parameter("after"));
   const std::string* const header = request.Find("last-event-id");
   if (header != nullptr && !header->empty()) text = *header;
-  uint64_t after = text == "end" ? kEndOfHistory : 0;
-  if (text.empty() || text == "end" || absl::SimpleAtoi(text, &after)) return after;
+  if (text.empty() || text == "end")
+    return HistoryCursor{.after = text.empty() ? 0 : kEndOfHistory};
+  const std::vector<std::string> parts = absl::StrSplit(text, absl::MaxSplits('.', 1));
+  HistoryCursor start;
+  if (absl::SimpleAtoi(parts.front(), &start.after) &&
+      (parts.size() == 1 || absl::SimpleHexAtoi(parts.back(), &start.mark.emplace()))) {
+    return start;
+  }
   return absl::InvalidArgumentError(
-      "Last-Event-ID and ?after= take the number of an event, or end");
+      "Last-Event-ID and ?after= take the id or the number of an event, or end");
 }
 
 struct HistoryStreams::Follower {
@@ -113,10 +138,10 @@ HistoryStreams::HistoryStreams(System& system, HttpLoop& loop, const PortBudgets
       has_hook_(has_hook),
       inbox_(std::make_shared<ServerInbox<Step>>(loop, [](const Step& step) { step(); })) {}
 
-std::shared_ptr<void> HistoryStreams::Join(HttpStream& stream, const Route& route, uint64_t after,
-                                           uint16_t client) {
+std::shared_ptr<void> HistoryStreams::Join(HttpStream& stream, const Route& route,
+                                           HistoryCursor start, uint16_t client) {
   auto follower = std::make_shared<Follower>(Follower{&stream, route.history, client});
-  Follow(follower, {route.grain, after}, /*is_at_end=*/false);
+  Follow(follower, {route.grain, start}, /*is_at_end=*/false);
   return follower;
 }
 
@@ -139,10 +164,10 @@ void HistoryStreams::Follow(const std::shared_ptr<Follower>& follower, const Pla
 
 // The answer says nothing, so that a wait needs no room for a page.
 void HistoryStreams::Wait(const std::shared_ptr<Feed>& feed) {
-  const auto& [grain, after] = feed->place;
+  const auto& [grain, at] = feed->place;
   feed->wait = AskThen(
       system_.Grain<internal::RecordApi>(grain.key, grain.kind),
-      internal::ReadHistory{.after = after, .waits = true}, kHistoryWaitTimeout,
+      internal::ReadHistory{.after = at.after, .waits = true}, kHistoryWaitTimeout,
       [this, inbox = inbox_, weak = std::weak_ptr(feed)](const StatusOr<HistoryPage>& answer) {
         inbox->Add([this, weak, has_failed = !answer.ok()] {
           if (const auto alive = weak.lock()) has_failed ? ReadLater(alive) : Read(alive);
@@ -157,14 +182,15 @@ void HistoryStreams::ReadLater(const std::shared_ptr<Feed>& feed) {
 }
 
 void HistoryStreams::Read(const std::shared_ptr<Feed>& feed) {
-  const auto& [grain, after] = feed->place;
+  const auto& [grain, at] = feed->place;
   const Budget::Holders holders{.grain = Budget::HolderOf(grain.kind, grain.key)};
   if (!budgets_.history_reads->HasRoom(holders, 1) ||
       !budgets_.buffers->HasRoom({feed->client}, internal::kFollowedPageBytes))
     return ReadLater(feed);
   const HeaderScope unchecked({{internal::kUncheckedReadHeader, has_hook_ ? "" : "yes"}});
   AskThen(system_.Grain<internal::RecordApi>(grain.key, grain.kind),
-          internal::ReadHistory{.after = after}, kHistoryReadTimeout,
+          internal::ReadHistory{.after = RereadsEvent(at) ? at.after - 1 : at.after},
+          kHistoryReadTimeout,
           [this, inbox = inbox_, weak = std::weak_ptr(feed),
            place = std::make_shared<Credit>(budgets_.history_reads->Take(holders, 1))](
               StatusOr<HistoryPage> page) {
@@ -180,14 +206,14 @@ void HistoryStreams::OnPage(const std::shared_ptr<Feed>& feed, const StatusOr<Hi
                                              kResourceExhausted, kCancelled};
   if (std::ranges::count(kTransient, page.status().code()) != 0) return ReadLater(feed);
   std::string text;
+  Place next = feed->place;
   const Status read =
-      page.ok() ? AppendPage(*feed->history, feed->place.second, *page, text) : page.status();
+      page.ok() ? AppendPage(*feed->history, *page, next.second, text) : page.status();
   if (read.ok() && text.empty()) return Wait(feed);
   if (!read.ok())
     absl::StrAppend(&text, "retry: 10000\nevent: failed\ndata: ", ErrorAnswer(read).body, "\n");
   const SharedText shared = budgets_.Share(std::move(text), feed->client);
-  const Place next{feed->place.first, read.ok() ? EndOfPage(*page) : 0};
-  const bool is_at_end = read.ok() && next.second == page->last;
+  const bool is_at_end = read.ok() && next.second.after == page->last && !RereadsEvent(next.second);
   for (const std::weak_ptr<Follower>& weak : std::exchange(feed->followers, {})) {
     const auto follower = weak.lock();
     if (follower == nullptr) continue;

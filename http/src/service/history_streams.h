@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "quern/runtime/internal/history_reads.h"
@@ -21,9 +22,18 @@ namespace quern::admin {
 // Stands for the last event that a grain has when the stream begins.
 inline constexpr uint64_t kEndOfHistory = UINT64_MAX;
 
-// Returns the number behind which a stream begins: that of Last-Event-ID, of ?after=, or 0.
-//   INVALID_ARGUMENT  It is neither a number nor "end".
-StatusOr<uint64_t> StartOfHistory(const HttpRequest& request);
+// A place behind an event. Numbers are used again after a restore, so an id also has the event's time as its mark.
+struct HistoryCursor {
+  uint64_t after = 0;
+  std::optional<uint64_t> mark = {};  // the one that the client has
+  bool is_checked = false;            // the stream has read that event, or has found it deleted
+
+  auto operator<=>(const HistoryCursor&) const = default;
+};
+
+// Returns the place at which a stream begins: that of Last-Event-ID, of ?after=, or the start.
+//   INVALID_ARGUMENT  It is neither an id, a number nor "end".
+StatusOr<HistoryCursor> StartOfHistory(const HttpRequest& request);
 
 class HistoryStreams {
  public:
@@ -33,14 +43,14 @@ class HistoryStreams {
   HistoryStreams(const HistoryStreams&) = delete;
   HistoryStreams& operator=(const HistoryStreams&) = delete;
 
-  // Sends the events behind `after` to the stream, until the result is destroyed.
-  std::shared_ptr<void> Join(HttpStream& stream, const Route& route, uint64_t after,
+  // Sends the events behind `start` to the stream, until the result is destroyed.
+  std::shared_ptr<void> Join(HttpStream& stream, const Route& route, HistoryCursor start,
                              uint16_t client);
 
  private:
   struct Follower;
   struct Feed;
-  using Place = std::pair<GrainId, uint64_t>;
+  using Place = std::pair<GrainId, HistoryCursor>;
   using Feeds = std::map<Place, std::weak_ptr<Feed>>;
   using Step = std::function<void()>;
 

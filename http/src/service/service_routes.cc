@@ -118,8 +118,8 @@ HttpResponse ServiceRoutes::Describe(const HttpRequest& request) const {
 }
 
 HttpResponse ServiceRoutes::OpenStream(Visit visit, const std::string& caller) {
-  const StatusOr<uint64_t> after =
-      visit.route.history == nullptr ? uint64_t{0} : StartOfHistory(visit.request);
+  const StatusOr<HistoryCursor> after =
+      visit.route.history == nullptr ? HistoryCursor() : StartOfHistory(visit.request);
   if (!after.ok()) return ErrorAnswer(after.status());
   const uint16_t client = ClientOf(visit.request, caller);
   return streams_.Open(client, RightOf(visit),

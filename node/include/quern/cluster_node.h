@@ -178,9 +178,9 @@ struct ClusterNodeOptions {
   LogLevel log = LogLevel::kInfo;
   LogFormat log_format = LogFormat::kText;
 
-  // All other options of the System. Only workers, offload_threads and stop_timeout are read from the
-  // environment. If state_store is set, it replaces the cluster's and must be shared by all nodes;
-  // for global grains, by those of all datacenters.
+  // All other options of the System. Only workers, offload_threads, stop_timeout and
+  // eviction.memory_max are read from the environment. If state_store is set, it replaces the cluster's
+  // and must be shared by all nodes; for global grains, by those of all datacenters.
   SystemOptions system = {};
   bool read_environment = true;
 

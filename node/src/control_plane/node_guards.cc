@@ -9,6 +9,7 @@
 #include "options/environment.h"
 #include "quern/cluster/control_plane_limits.h"
 #include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/internal/interruptions.h"
 #include "quern/cluster/internal/store_guards.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/runtime/check.h"
@@ -25,7 +26,7 @@ using cluster::internal::kRegionStore;
 NodeGuards::~NodeGuards() {
   for (const Guarded& guarded : guarded_) {
     const auto flush = [guard = guarded.guard](const std::function<void()>& done) {
-      guard->Flush(cluster::kStoreAttemptMax, [done](const Status&) { done(); });
+      guard->Leave(cluster::kStoreAttemptMax, [done](const Status&) { done(); });
     };
     cluster::RunAndWait(*guarded.thread, cluster::kStoreAttemptMax, flush);
     guarded.thread->Run([&] { guarded.guard->Stop(); });
@@ -79,8 +80,19 @@ StatusOr<std::shared_ptr<cluster::StoreGuard>> NodeGuards::Start(cluster::Contro
     options.on_census = std::bind_front(&CensusFile::Keep, guarded.file.get());
   }
   options.on_loss = options.on_acceptance = [this] { lost_values_.Drop(); };
+  if (cluster::internal::Interruptions::Of(plane) != nullptr) options.witness = Witness();
   guarded.guard = cluster::StoreGuard::Start(plane, thread, std::move(options));
   return guarded_.emplace_back(std::move(guarded)).guard;
+}
+
+cluster::WitnessOptions NodeGuards::Witness() {
+  if (!exit_proof_)
+    exit_proof_.emplace(options_.data.empty() ? "" : options_.data + "/processes/witnesses");
+  return {.name = (options_.datacenter.empty() ? "" : options_.datacenter + "/") + options_.node,
+          .lease = options_.lease,
+          .process = exit_proof_->Describe(),
+          .has_exited = std::bind_front(&cluster::internal::ExitProof::ShowsExitOf, &*exit_proof_),
+          .may_serve = [may_serve = may_serve_] { return may_serve->load(); }};
 }
 
 // The guard would note a loss in that store, so one mistyped id would stop all its nodes. If the store does not

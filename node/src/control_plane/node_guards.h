@@ -6,13 +6,16 @@
 #ifndef QUERN_NODE_SRC_CONTROL_PLANE_NODE_GUARDS_H_
 #define QUERN_NODE_SRC_CONTROL_PLANE_NODE_GUARDS_H_
 
+#include <atomic>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "control_plane/census_file.h"
 #include "control_plane/lost_values.h"
 #include "quern/channel/internal/stream_witness.h"
+#include "quern/cluster/internal/exit_proof.h"
 #include "quern/cluster/store_guard.h"
 #include "quern/cluster_node.h"
 #include "quern/remoting/asio_io.h"
@@ -46,6 +49,9 @@ class NodeGuards {
   //   INVALID_ARGUMENT  An id is pinned for a plane that has no guard.
   Status Attach(System& system, cluster::ControlPlane& records);
 
+  // From now on claims may be those of grains, and so wait for the evidence of other nodes.
+  void OnJoining() { *may_serve_ = true; }
+
   // Starts the guard of durable queues and topics, with its notes in the `records` of Attach(). Call it once, after that.
   //   RESOURCE_EXHAUSTED  The process may not start a thread.
   StatusOr<std::shared_ptr<durable::StreamWitness>> GuardStreams();
@@ -64,6 +70,7 @@ class NodeGuards {
                                                        const std::string& place);
   Status CheckPinnedId(cluster::ControlPlane& plane, const std::string& name, uint64_t id) const;
   std::string PinnedId(const std::string& name) const;
+  cluster::WitnessOptions Witness();
 
   const ClusterNodeOptions& options_;
   LostValues& lost_values_;
@@ -71,6 +78,9 @@ class NodeGuards {
   System* system_ = nullptr;
   cluster::ControlPlane* records_ = nullptr;
   std::unique_ptr<remoting::AsioIo> stream_thread_;
+  std::optional<cluster::internal::ExitProof> exit_proof_;  // from the first guard on
+  // The guards share it, and may outlive this object.
+  const std::shared_ptr<std::atomic<bool>> may_serve_ = std::make_shared<std::atomic<bool>>(false);
   std::vector<Guarded> guarded_;
 };
 

@@ -121,6 +121,8 @@ constexpr Setting kSettings[] = {
      "Threads that run actors; 0: one per CPU", "Process"},
     {"offload_threads", kAs<Count, &Node::system, &SystemOptions::offload_threads>,
      "Threads for calls that block, at most"},
+    {"memory_max", kAs<Size, &Node::system, &SystemOptions::eviction, &EvictionOptions::memory_max>,
+     "Memory that the process may use; 0: its cgroup's or the machine's"},
     {"stop_timeout", kAs<Span, &Node::system, &SystemOptions::stop_timeout>,
      "Limit of the whole stop"},
     {"stop_pause", kAs<SpanOrZero, &Node::stop_pause>,

@@ -15,7 +15,7 @@ namespace {
 constexpr Duration kFirstLayoutsTimeout = std::chrono::seconds(2);
 constexpr Duration kFirstLayoutsRetry = std::chrono::seconds(1);
 
-// Only a store of the program's own refuses the record for good, and then it serves without descriptions.
+// Only a store of the program's own refuses the record for good.
 bool MayTakeLayoutsLater(const Status& error) {
   return absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error) || absl::IsDataLoss(error) ||
          absl::IsResourceExhausted(error);
@@ -23,7 +23,8 @@ bool MayTakeLayoutsLater(const Status& error) {
 
 }  // namespace
 
-FirstLayouts::FirstLayouts() : is_awaited_(MessageType::HasAny()) {
+FirstLayouts::FirstLayouts(bool may_be_unchecked, Logger& logger)
+    : may_be_unchecked_(may_be_unchecked), logger_(logger), is_awaited_(MessageType::HasAny()) {
   if (is_awaited_) MessageType::CountAwaited(1);
 }
 
@@ -46,10 +47,17 @@ void FirstLayouts::Try(const DescriptionPlace& place) {
   const auto stored = BlockFor<KindDescription>(kFirstLayoutsTimeout, [&](auto done) {
     place.Change(kMessagesKind, add, kFirstLayoutsTimeout, done);
   });
-  if (MayTakeLayoutsLater(stored.status()))
-    return alarm_.Set(kFirstLayoutsRetry, [this, place] { Try(place); }).IgnoreError();
   if (stored.ok()) MessageType::CompareWith(stored->messages);
-  EndWait();
+  const bool is_refused = !stored.ok() && !MayTakeLayoutsLater(stored.status());
+  if (stored.ok() || (is_refused && may_be_unchecked_)) return EndWait();
+  if (is_refused && !absl::IsCancelled(stored.status()) && !std::exchange(has_logged_, true)) {
+    logger_.Log(LogLevel::kError,
+                "the state store refuses the description of the messages, so those that were "
+                "stored without the names of their fields wait: let it take records of the kind "
+                "quern.store, or set QUERN_ALLOW_UNAUDITED_STORE=yes",
+                {{"why", stored.status()}});
+  }
+  alarm_.Set(kFirstLayoutsRetry, [this, place] { Try(place); }).IgnoreError();
 }
 
 void FirstLayouts::EndWait() {

@@ -8,13 +8,15 @@
 
 #include "process/alarm.h"
 #include "quern/runtime/internal/description_place.h"
+#include "quern/runtime/logger.h"
 #include "quern/runtime/system.h"
 
 namespace quern::internal {
 
 class FirstLayouts {
  public:
-  FirstLayouts();
+  // `may_be_unchecked`: the messages are read without the comparison if the store refuses its record for good.
+  FirstLayouts(bool may_be_unchecked, Logger& logger);
   ~FirstLayouts();
   FirstLayouts(const FirstLayouts&) = delete;
   FirstLayouts& operator=(const FirstLayouts&) = delete;
@@ -26,7 +28,10 @@ class FirstLayouts {
   void Try(const DescriptionPlace& place);
   void EndWait();
 
+  const bool may_be_unchecked_;
+  Logger& logger_;
   bool is_awaited_ = false;
+  bool has_logged_ = false;
   Alarm alarm_{"quern-layouts"};
 };
 

@@ -25,6 +25,7 @@ std::optional<Status> TryUsedTypes(const DurableRecord& record) {
     if (type->wire_name() != record.type) continue;
     const auto thrown = ThrownBy([&] { read = type->try_decode(record.bytes); });
     if (thrown.has_value()) read = absl::UnknownError("its Codec has thrown: " + *thrown);
+    read->Update(CheckSign(record.sign, type->sign, record.bytes));
     if (read->ok()) break;
   }
   return read;

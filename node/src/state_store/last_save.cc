@@ -59,7 +59,7 @@ uint64_t NumberOfBoot() {
 }  // namespace
 
 // The blocks are allocated first, because a full disk would otherwise raise SIGBUS.
-std::unique_ptr<LastSave> LastSave::Open(const std::string& path, Logger& logger) {
+StatusOr<std::unique_ptr<LastSave>> LastSave::Open(const std::string& path) {
   constexpr size_t kBytes = kLastSaveSlots * sizeof(Entry);
   support::CreatePrivateFolder(std::filesystem::path(path).parent_path());
   const support::Fd file(
@@ -71,11 +71,10 @@ std::unique_ptr<LastSave> LastSave::Open(const std::string& path, Logger& logger
       return std::unique_ptr<LastSave>(new LastSave(static_cast<Entry*>(slots)));
     error = errno;
   }
-  logger.Log(LogLevel::kWarn,
-             "cannot write to the data folder, so a restart may not notice the loss of the last "
-             "saves before a crash",
-             {{"path", path}, {"why", std::generic_category().message(error)}});
-  return nullptr;
+  return absl::FailedPreconditionError(
+      "cannot write " + path + ", without which a restart may miss the loss of the last saves: " +
+      std::generic_category().message(error) +
+      ": free space in the data folder, or let this user write to that file");
 }
 
 LastSave::LastSave(Entry* slots)

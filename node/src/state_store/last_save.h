@@ -15,14 +15,14 @@
 #include <absl/synchronization/mutex.h>
 
 #include "quern/runtime/internal/store_audit.h"
-#include "quern/runtime/logger.h"
 
 namespace quern::internal {
 
 class LastSave {
  public:
-  // Returns null, after a warning, if the file cannot be mapped. Blocks the thread.
-  static std::unique_ptr<LastSave> Open(const std::string& path, Logger& logger);
+  // Blocks the thread.
+  //   FAILED_PRECONDITION  The file cannot be created or mapped.
+  static StatusOr<std::unique_ptr<LastSave>> Open(const std::string& path);
 
   ~LastSave();
   LastSave(const LastSave&) = delete;

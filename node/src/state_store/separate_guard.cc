@@ -51,13 +51,12 @@ cluster::StoreGuard::Accepted WithoutText(cluster::StoreGuard::Done done) {
 
 }  // namespace
 
-SeparateGuard::SeparateGuard(Options options, std::unique_ptr<StoreWitnesses> witnesses)
+SeparateGuard::SeparateGuard(Options options, std::unique_ptr<StoreWitnesses> witnesses,
+                             std::unique_ptr<LastSave> last_save)
     : options_(std::move(options)),
       audit_(options_.store, dynamic_cast<StateCatalog*>(&options_.store),
              [this] { return KeepsWaiting(); }),
-      last_save_(options_.last_save_path.empty()
-                     ? nullptr
-                     : LastSave::Open(options_.last_save_path, options_.logger)),
+      last_save_(std::move(last_save)),
       witnesses_(std::move(witnesses)) {}
 
 StatusOr<bool> SeparateGuard::IsNewlyRestored() { return audit_.IsNewlyRestored(kAuditTimeoutMin); }

@@ -43,13 +43,14 @@ class SeparateGuard final : public cluster::StoreGuard {
     bool may_be_unaudited = false;      // such a store serves until its first audit has passed
     bool accepts_losses = false;
     std::vector<std::string> accepted_losses = {};
-    Duration audit_every;             // while the node is idle
-    std::string last_save_path = {};  // for a state file whose node has a data folder
+    Duration audit_every;  // while the node is idle
     LostValues& lost_values;
     Logger& logger;
   };
 
-  SeparateGuard(Options options, std::unique_ptr<StoreWitnesses> witnesses);
+  // `last_save` is for a state file whose node has a data folder, and otherwise null.
+  SeparateGuard(Options options, std::unique_ptr<StoreWitnesses> witnesses,
+                std::unique_ptr<LastSave> last_save);
   ~SeparateGuard() override { Stop(); }
 
   // Returns true if the store has an import that no node has seen. Only before Begin(). Blocks the thread.

@@ -272,6 +272,9 @@ StatusOr<std::shared_ptr<SeparateGuard>> SeparateStores::NewGuard(StateStore& st
        .read_every = every,
        .logger = logger_});
   if (!witnesses.ok()) return witnesses.status();
+  StatusOr<std::unique_ptr<LastSave>> last_save = nullptr;
+  if (IsStateFile(store) && !options_.data.empty()) last_save = LastSave::Open(file(".saved"));
+  if (!last_save.ok()) return last_save.status();
   return std::make_shared<SeparateGuard>(
       SeparateGuard::Options{.store = store,
                              .name = name,
@@ -281,10 +284,9 @@ StatusOr<std::shared_ptr<SeparateGuard>> SeparateStores::NewGuard(StateStore& st
                              .accepts_losses = accepts_loss_,
                              .accepted_losses = options_.accept_loss,
                              .audit_every = every,
-                             .last_save_path = IsStateFile(store) ? file(".saved") : "",
                              .lost_values = lost_values_,
                              .logger = logger_},
-      *std::move(witnesses));
+      *std::move(witnesses), *std::move(last_save));
 }
 
 Status SeparateStores::AddGuard(StateStore& store, const std::shared_ptr<SeparateGuard>& guard) {

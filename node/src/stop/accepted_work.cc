@@ -5,6 +5,7 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "quern/channel/internal/subscription_moves.h"
 #include "quern/channel/schedule/metric_names.h"
 #include "quern/channel/system_channels.h"
 #include "quern/channel/system_topics.h"
@@ -21,6 +22,8 @@ namespace {
 using cluster::internal::HostRanks;
 
 constexpr Duration kWorkLookEvery = std::chrono::milliseconds(10);
+// A batch shows progress only at its end, and may wait behind those of others. So it gets so many times the patience.
+constexpr int kStopDeliveryPatience = 3;
 
 constexpr std::pair<UnfinishedWork::Place, const char*> kWorkPlaces[] = {
     {UnfinishedWork::Place::kGrain, "in mailboxes of grains"},
@@ -33,9 +36,14 @@ bool IsMailbox(const UnfinishedWork& work) {
   return work.place == UnfinishedWork::Place::kGrain || work.place == UnfinishedWork::Place::kActor;
 }
 
-// Such a handler may wait for the stop itself. That of a grain gets more time in the leave.
+// Such a handler may wait for the stop itself.
 bool IsLastHandler(const WorkRound::Queue& queue) {
   return IsMailbox(queue.first) && queue.left == 1;
+}
+
+// The leave waits for the handlers of grains and named actors.
+bool GetsTimeLater(const WorkRound::Queue& queue) {
+  return IsLastHandler(queue) && !queue.first.grain.kind.empty();
 }
 
 // Returns true if the leave can pass the messages on. Other hosts may stop at the same moment, so each waits
@@ -70,7 +78,11 @@ void AcceptedWork::Finish(Duration budget) {
   rounds_within_ = std::max(options_.handler_timeout, std::min(budget / 8, kStopRoundsWithin));
   interruptions_ = system_.events().Subscribe<InterruptedTell>(
       [this](const InterruptedTell&) { ++interrupted_; });
+  abandonments_ =
+      system_.events().Subscribe<AbandonedTell>([this](const AbandonedTell&) { ++abandoned_; });
   topics_.Begin(system_.Service<SystemTopics>().Stats());
+  auto& moves = system_.Service<topic::SubscriptionMoves>();
+  dropped_in_moves_before_ = moves.dropped();
   system_.Service<SystemChannels>().FinishFeeds();
   began_ = options_.clock.Now();
   Settle(deadline);
@@ -78,16 +90,25 @@ void AcceptedWork::Finish(Duration budget) {
   NoteLeft(Place::kActor);
   left_in_topics_ = LeftInTopics();
   NoteLeft(Place::kChannel);
+  bool may_be_last = true;
+  for (const auto& [kind, rank] : departure_.Ranks().of_kind) {
+    if (rank == HostRanks::Rank::kLast) moves.NoteLastHost(kind);
+    may_be_last = may_be_last && rank == HostRanks::Rank::kLast;
+  }
+  // Other datacenters accept nothing from the last node of this one once it has begun to leave.
+  if (may_be_last) AwaitExports(deadline);
 }
 
 void AcceptedWork::StopActors() {
   const Time now = options_.clock.Now();
   const Time until = departure_.held_until().value_or(now);
   Settle(TimeAfter(now, (until - now) / 2));
+  AwaitMoves(TimeAfter(now, std::min((until - now) / 4 * 3, options_.handler_timeout)));
   NoteLeft(Place::kActor);
   left_in_topics_ = LeftInTopics();
   StopActorsEarly(system_);
   Settle(until);
+  AwaitExports(until);
   NoteLeft(Place::kChannel);
   departure_.Release();
 }
@@ -144,7 +165,10 @@ void AcceptedWork::Settle(Time deadline) {
 }
 
 void AcceptedWork::AwaitRound(WorkRound round, Time deadline) {
-  const auto is_last = [](const auto& queue) { return IsLastHandler(queue.second); };
+  const auto is_last = [](const auto& queue) { return GetsTimeLater(queue.second); };
+  const auto is_delivery = [](const auto& queue) {
+    return queue.second.first.place == Place::kDelivery;
+  };
   Time advanced = options_.clock.Now();
   for (;;) {
     Pause();
@@ -155,6 +179,9 @@ void AcceptedWork::AwaitRound(WorkRound round, Time deadline) {
     Duration patience = std::max(options_.handler_timeout, kStopLastHandlerWait);
     if (std::ranges::all_of(round.queues(), is_last)) {
       patience = std::clamp(2 * longest_step_, kStopLastHandlerWait, patience);
+    }
+    if (std::ranges::any_of(round.queues(), is_delivery)) {
+      patience = SaturatingMultiply(patience, kStopDeliveryPatience);
     }
     if (now - advanced < patience) continue;
     if (!CancelBlockers(round)) break;
@@ -199,6 +226,21 @@ void AcceptedWork::AwaitOutboxes(Time deadline) {
   }
 }
 
+// The stop of the actors would cancel the deliveries for which moving subscriptions wait.
+void AcceptedWork::AwaitMoves(Time deadline) const {
+  const auto& moves = system_.Service<topic::SubscriptionMoves>();
+  while (moves.any() && options_.clock.Now() < deadline) options_.pause(kWorkLookEvery);
+}
+
+// A former bridge carries messages to other datacenters until their publishers know the next one.
+void AcceptedWork::AwaitExports(Time deadline) const {
+  const SystemTopics& topics = system_.Service<SystemTopics>();
+  const Time began = options_.clock.Now();
+  while (options_.clock.Now() < std::min(deadline, began + topics.ExportWait())) {
+    options_.pause(kWorkLookEvery);
+  }
+}
+
 // The first message of a mailbox is being handled. Named actors return their messages to their grains.
 void AcceptedWork::NoteLeft(Place place) {
   uint64_t left = 0;
@@ -234,9 +276,11 @@ Status AcceptedWork::Dropped() {
     total += count;
   };
   for (const auto& [place, words] : kWorkPlaces) add(left_[place], words);
-  uint64_t in_topics = 0;
+  uint64_t in_topics =
+      system_.Service<topic::SubscriptionMoves>().dropped() - dropped_in_moves_before_;
   for (const UnfinishedWork& buffer : left_in_topics_) in_topics += buffer.open;
   add(in_topics, "in subscriptions");
+  add(abandoned_, "in stashes and named actors");
   add(interrupted_, "in handlers that were cancelled or could not save");
   if (total == 0) return absl::OkStatus();
   return absl::DeadlineExceededError(absl::StrCat(

@@ -23,9 +23,9 @@
 
 #include "quern/cluster/internal/departure.h"
 #include "quern/runtime/event_stream.h"
+#include "quern/runtime/internal/work_round.h"
 #include "quern/runtime/system.h"
 #include "stop/topic_backlog.h"
-#include "stop/work_round.h"
 
 namespace quern::internal {
 
@@ -69,6 +69,8 @@ class AcceptedWork {
   void AwaitRound(WorkRound round, Time deadline);
   bool CancelBlockers(const WorkRound& round);
   void AwaitOutboxes(Time deadline);
+  void AwaitMoves(Time deadline) const;
+  void AwaitExports(Time deadline) const;
   // Notes the messages that wait in `place` now as those that the stop will drop there.
   void NoteLeft(Place place);
   std::vector<UnfinishedWork> LeftInTopics() const;
@@ -89,8 +91,11 @@ class AcceptedWork {
   std::optional<Status> dropped_;
   TopicBacklog topics_;
   std::vector<UnfinishedWork> left_in_topics_;
+  uint64_t dropped_in_moves_before_ = 0;
   std::atomic<uint64_t> interrupted_{0};
   StatusOr<EventSubscription> interruptions_;
+  std::atomic<uint64_t> abandoned_{0};
+  StatusOr<EventSubscription> abandonments_;
 };
 
 }  // namespace quern::internal

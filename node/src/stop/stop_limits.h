@@ -17,7 +17,7 @@ namespace quern::internal {
 inline constexpr Duration kStopOutboxWaitMax = std::chrono::seconds(1);
 // A stop waits this long for the mailboxes of a kind that another member hosts, and on its oldest host twice as long.
 inline constexpr Duration kStopMovableWait = std::chrono::milliseconds(500);
-// A stop waits at least this long for a handler without a message behind it, before the node begins to leave.
+// A stop waits at least this long for the last handler of a grain, before the node begins to leave.
 inline constexpr Duration kStopLastHandlerWait = std::chrono::milliseconds(500);
 // A stop follows the messages that accepted work causes for this many rounds at a time.
 inline constexpr int kStopRoundsMax = 8;

@@ -52,7 +52,9 @@ struct TestCluster::Parts {
 };
 
 TestCluster::Parts::Parts(const TestClusterOptions& given)
-    : options(given), world(given.seed), links(world, options) {}
+    : options(given), world(given.seed), links(world, options) {
+  world.clock().SetWallTime(options.wall_start);
+}
 
 TestProcess* TestCluster::Parts::Boot(int node) {
   ClusterNodeOptions own{.kinds = options.kinds, .log = LogLevel::kError};

@@ -74,7 +74,7 @@ class TestWorld final : private quern::internal::StepWorld {
   }
 
   VirtualTime& time() { return time_; }
-  Clock& clock() { return clock_; }
+  FakeClock& clock() { return clock_; }
   SimNetwork& network() { return network_; }
   cluster::EmbeddedStore& store() { return store_; }
   quern::internal::StepDriver& driver() { return driver_; }

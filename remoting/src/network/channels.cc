@@ -19,6 +19,15 @@ bool IsOrdinary(CloseReason reason) {
          reason == CloseReason::kWrongProcess;
 }
 
+// A process that has failed to answer is dialled about once per second, for so many times. Later, only an ask, a search
+// or a connection from its side shows that it is back.
+constexpr int kProbesMax = 600;
+
+// Returns true for the queue of a certain process whose end neither a session nor a view would show.
+bool IsUnwatched(const PeerQueue& queue) {
+  return !queue.keep_session && !IsZero(queue.peer.process_id) && !queue.peer.address.empty();
+}
+
 std::string AdviceFor(CloseReason reason) {
   if (reason == CloseReason::kClusterId) return "; the peer has another name for its cluster";
   if (reason == CloseReason::kWrongProcess) {
@@ -281,6 +290,10 @@ void Channels::OnOpen(Channel& channel, const PeerHello& peer) {
     queue->SetDown(false);
     if (queue->process == nullptr) peers_.Attach(*queue, peer.identity.process_id);
   }
+  for (PeerQueue* reached : process.queues) {
+    reached->probes_left = 0;
+    reached->SetMissing(false);
+  }
   if (lane == kSystemLane && process.sessions++ == 0) {
     env_.handler->OnSessionUp(peer.identity);
   }
@@ -337,7 +350,11 @@ void Channels::OnEnd(Channel& channel, StreamEnd how, CloseReason reason) {
   }
   Retire(channel);
   if (channel.process != nullptr) return OnOpenEnd(channel, how, reason);
-  if (!links_.IsOpen(channel)) return OnDialFailed(channel, WhyNotOpened(channel, reason));
+  if (PeerQueue* const queue = channel.queue; !links_.IsOpen(channel)) {
+    OnDialFailed(channel, WhyNotOpened(channel, reason));
+    if (queue != nullptr && reason == CloseReason::kWrongProcess) queue->probes_left = 0;
+    return;
+  }
   const std::string end =
       reason == CloseReason::kNone ? "lost" : "closed: " + std::string(CloseReasonName(reason));
   links_.OnEnd(channel,
@@ -349,9 +366,13 @@ void Channels::OnOpenEnd(Channel& channel, StreamEnd how, CloseReason reason) {
   const bool is_kept = is_session || env_.local.identity.role == NodeRole::kClient;
   const SessionEnd end{.peer = channel.process->identity, .how = how, .reason = reason};
   const bool session_is_down = is_session && channel.process->sessions == 1;
+  if (!channel.superseded) ReportLoss(end.peer.process_id, channel.connection().lane());
   const std::vector<PeerQueue*> queues = peers_.Leave(channel);
   for (PeerQueue* queue : queues) {
     if (is_kept && queue->keep_session) Pause(*queue);
+    if (IsUnwatched(*queue) && !channel.superseded && IsUserLane(channel.connection().lane())) {
+      OnUserLaneEnd(*queue, reason);
+    }
   }
   const std::string lost = "the connection to " + end.peer.node_id +
                            (end.peer.datacenter.empty() ? "" : " in " + end.peer.datacenter) +
@@ -370,6 +391,17 @@ void Channels::OnOpenEnd(Channel& channel, StreamEnd how, CloseReason reason) {
   for (PeerQueue* queue : queues) {
     if (!stopped_) Flush(*queue);
     if (queue->peer.address.empty()) ForgetClientsSoon();
+  }
+}
+
+// Without this, the next tell would be accepted and lost, however late it came.
+void Channels::OnUserLaneEnd(PeerQueue& queue, CloseReason reason) {
+  if (reason == CloseReason::kShutdown) {
+    queue.SetDialError("the process has ended");
+    queue.SetMissing(true);
+  } else if (reason == CloseReason::kNone) {
+    queue.probes_left = kProbesMax;
+    Pause(queue);
   }
 }
 
@@ -421,9 +453,17 @@ void Channels::OnDialFailed(Channel& channel, const std::string& error) {
   queue.SetDialError(error);
   if (!stopped_ && !queue.closed()) {
     queue.SetDown(true);
+    if (IsUnwatched(queue) && IsUserLane(lane) && queue.SetMissing(true))
+      queue.probes_left = kProbesMax;
     Pause(queue);
   }
+  ReportLoss(queue.peer.process_id, lane);
   queue.Fail(lane, absl::UnavailableError(error));
+}
+
+void Channels::ReportLoss(const ProcessId& process, uint16_t lane) const {
+  if (stopped_ || !IsUserLane(lane)) return;
+  for (const OnLaneLost& on_lost : on_lost_) on_lost(process);
 }
 
 // Waits before the next dial of a session, or of a peer that could not be reached.
@@ -435,6 +475,9 @@ void Channels::Pause(PeerQueue& queue) {
     queue.retry = 0;
     queue.SetDown(false);
     EnsureSession(queue);
+    if (queue.probes_left == 0) return;
+    --queue.probes_left;
+    RouteOrDial(queue, kUserLane);
   }));
 }
 

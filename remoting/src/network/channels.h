@@ -25,6 +25,7 @@
 #include "network/network_context.h"
 #include "network/peers.h"
 #include "network/renewals.h"
+#include "quern/remoting/internal/lane_losses.h"
 #include "quern/support/lifetime.h"
 
 namespace quern::remoting {
@@ -59,6 +60,8 @@ class Channels {
   // Sends replies on the channels that carried the calls. Replies for ended ones are dropped.
   void SendReplies(std::vector<OutboundSystemReply>& replies);
 
+  void ObserveLaneLosses(OnLaneLost on_lost) { on_lost_.push_back(std::move(on_lost)); }
+
   void KeepSession(PeerQueue& queue);
   void RelaxSession(const ProcessId& process);
 
@@ -89,10 +92,12 @@ class Channels {
   Channel* RouteOrDial(PeerQueue& queue, uint16_t lane);
   void FlushUser(PeerQueue& queue, LaneQueue& messages);
   void OnOpenEnd(Channel& channel, StreamEnd how, CloseReason reason);
+  void OnUserLaneEnd(PeerQueue& queue, CloseReason reason);
 
   void Dial(PeerQueue& queue, uint16_t lane);
   void OnDialled(uint64_t id, StatusOr<std::unique_ptr<Stream>> stream);
   void OnDialFailed(Channel& channel, const std::string& error);
+  void ReportLoss(const ProcessId& process, uint16_t lane) const;
   void Pause(PeerQueue& queue);
   void EnsureSession(PeerQueue& queue);
   void ForgetClientsSoon();
@@ -105,6 +110,7 @@ class Channels {
   uint64_t last_id_ = 0;
   std::set<uint64_t> handshakes_;  // accepted connections that are not open yet
   std::set<ProcessId> relaxed_;
+  std::vector<OnLaneLost> on_lost_;
   bool stopped_ = false;
   bool forgets_clients_ = false;  // ForgetClients() has been posted
   uint64_t view_told_ = 0;        // the highest version reported to the handler

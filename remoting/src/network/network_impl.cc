@@ -309,6 +309,12 @@ size_t LaneOfGrain(Network& network, const GrainId& grain) {
 
 void EndRequests(Network& network) { dynamic_cast<NetworkImpl&>(network).EndRequests(); }
 
+bool ObserveLaneLosses(Network& network, OnLaneLost on_lost) {
+  auto* const own = dynamic_cast<NetworkImpl*>(&network);
+  if (own != nullptr) own->ObserveLaneLosses(std::move(on_lost));
+  return own != nullptr;
+}
+
 uint64_t CountUndeliveredTells(Network& network) {
   return dynamic_cast<NetworkImpl&>(network).CountUndeliveredTells();
 }

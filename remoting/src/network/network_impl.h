@@ -94,6 +94,7 @@ class NetworkImpl final : public Network {
   void Stop() override;
   void EndRequests();                // internal/end_requests.h
   uint64_t CountUndeliveredTells();  // the same
+  void ObserveLaneLosses(OnLaneLost on_lost) { channels_.ObserveLaneLosses(std::move(on_lost)); }
 
   // These implement internal/worker_lanes.h.
   Status LendLanes(size_t readers, LaneHandler* handler);

@@ -163,7 +163,7 @@ Outbox::Push Outbox::AddToPeer(const PeerAddress& peer, Add add, Queued what) {
     Entry* const entry = is_last ? last_found_ : FindLocked(peer, limits::kPeersMax);
     if (entry == nullptr) return Push::kFull;
     if (entry->closed) return Push::kClosed;
-    if (entry->down) return Push::kDown;
+    if (entry->down || (entry->refuses_tells && what == Queued::kTell)) return Push::kDown;
     if (!add(*entry)) return Push::kFull;
     if (!std::exchange(entry->dirty, true)) queued_.peers.push_back(entry);
     return Push::kAccepted;
@@ -345,6 +345,11 @@ void Outbox::SetConnected(const ProcessId& process, bool connected) {
 void Outbox::SetDown(Entry* entry, bool down) {
   const ShortLock::Holder lock(lock_);
   entry->down = down;
+}
+
+void Outbox::SetRefusesTells(Entry* entry, bool refuses) {
+  const ShortLock::Holder lock(lock_);
+  entry->refuses_tells = refuses;
 }
 
 void Outbox::SetClosed(Entry* entry) {

@@ -91,9 +91,10 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
     std::vector<OutboundSystem> system{};
     size_t system_messages = 0;  // accepted and not written yet
     size_t system_bytes = 0;
-    bool dirty = false;   // listed in Taken::peers
-    bool down = false;    // the last dial failed and the pause after it is not over
-    bool closed = false;  // closed by ClosePeer
+    bool dirty = false;          // listed in Taken::peers
+    bool down = false;           // the last dial failed and the pause after it is not over
+    bool closed = false;         // closed by ClosePeer
+    bool refuses_tells = false;  // see PeerQueue::SetMissing()
     std::string dial_error{};
   };
 
@@ -171,6 +172,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   void SetConnected(const ProcessId& process, bool connected);
 
   void SetDown(Entry* entry, bool down);
+  void SetRefusesTells(Entry* entry, bool refuses);
   void SetClosed(Entry* entry);
   // Records why the last dial has failed. Returns true if the one before had another reason.
   bool SetDialError(Entry* entry, const std::string& error);

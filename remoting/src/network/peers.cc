@@ -97,6 +97,13 @@ void PeerQueue::SetDown(bool down) {
   for (const LaneQueue& lane : user_) lane.origin().outbox->SetDown(lane.entry(), down);
 }
 
+bool PeerQueue::SetMissing(bool missing) {
+  if (std::exchange(missing_, missing) == missing) return false;
+  env_.outbox->SetRefusesTells(entry_, missing);
+  for (const LaneQueue& lane : user_) lane.origin().outbox->SetRefusesTells(lane.entry(), missing);
+  return true;
+}
+
 void PeerQueue::Close() {
   closed_ = true;
   keep_session = false;

@@ -56,6 +56,9 @@ class PeerQueue {
   void SetDown(bool down);
   bool SetDialError(const std::string& error) { return env_.outbox->SetDialError(entry_, error); }
   bool down() const { return down_; }
+  // Refuses tells while the process seems to be gone. Unlike an ask, a tell could not report a failed dial.
+  // Returns true if that is a change.
+  bool SetMissing(bool missing);
 
   // Refuses new messages from now on, and keeps no session.
   void Close();
@@ -73,6 +76,7 @@ class PeerQueue {
   std::array<bool, kLanes> dialling{};
   int failures = 0;             // failed dials in a row
   Executor::TimerId retry = 0;  // 0: no pause in progress
+  int probes_left = 0;          // dials that show whether the process is still there
   bool keep_session = false;
 
  private:
@@ -84,6 +88,7 @@ class PeerQueue {
   std::vector<LaneQueue> user_;  // never resized
   Fifo<OutboundSystem> system_;
   bool down_ = false;
+  bool missing_ = false;
   bool closed_ = false;
 };
 

@@ -63,16 +63,17 @@ void ByteStream::Abort(std::string_view reason) {
   pipe_->Close(absl::AbortedError(std::string(reason.empty() ? "no reason was given" : reason)));
 }
 
-Status ByteStream::SendEncoded(std::string_view type, std::string body) {
+Status ByteStream::SendEncoded(std::string_view type, std::string body, internal::Sign sign) {
   if (type.empty() || type.size() > limits::kStreamNameBytesMax) {
     return pipe_->Labelled(absl::InvalidArgumentError("the name of a type needs 1 to 255 bytes"));
   }
   if (Status fits = CheckMessageSize(*pipe_, type, body.size()); !fits.ok()) return fits;
-  return Write(body.insert(0, MessageHead(type, body.size())));
+  return Write(body.insert(0, MessageHead(TypeInFrame(type, body, sign), body.size())));
 }
 
-StatusOr<std::optional<std::string>> ByteStream::ReceiveEncoded(std::string_view type) {
-  return messages_->Receive(type);
+StatusOr<std::optional<std::string>> ByteStream::ReceiveEncoded(std::string_view type,
+                                                                internal::Sign sign) {
+  return messages_->Receive(type, sign);
 }
 
 StatusOr<std::string> ByteStream::NextType() { return messages_->NextType(); }

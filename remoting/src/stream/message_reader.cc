@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/runtime/codec.h"
 #include "quern/support/little_endian.h"
 
 namespace quern::remoting {
@@ -12,8 +13,13 @@ constexpr char kMark = '\xF5';  // occurs in no UTF-8 text
 constexpr size_t kTypeLengthAt = 1;
 constexpr size_t kBodyLengthAt = 2;
 constexpr size_t kTypeAt = 6;
+constexpr std::string_view kLargeIntegerType = "quern.uint64";
 
 }  // namespace
+
+std::string_view TypeInFrame(std::string_view type, std::string_view body, internal::Sign sign) {
+  return internal::SignBeside(sign, body) == internal::kSignOfUint64 ? kLargeIntegerType : type;
+}
 
 std::string MessageHead(std::string_view type, size_t body_bytes) {
   std::string head = {kMark, static_cast<char>(type.size())};
@@ -39,10 +45,12 @@ StatusOr<std::string> MessageReader::NextType() {
     return pipe_.Labelled(absl::DataLossError("the next bytes were not written by Send()"));
   }
   if (Status read = Fill(head_, kTypeAt + type_bytes); !read.ok()) return read;
-  return head_.substr(kTypeAt);
+  const std::string_view type = std::string_view(head_).substr(kTypeAt);
+  return std::string(type == kLargeIntegerType ? Codec<uint64_t>::kName : type);
 }
 
-StatusOr<std::optional<std::string>> MessageReader::Receive(std::string_view type) {
+StatusOr<std::optional<std::string>> MessageReader::Receive(std::string_view type,
+                                                            internal::Sign sign) {
   const StatusOr<std::string> next = NextType();
   if (!next.ok()) return next.status();
   if (next->empty()) return std::optional<std::string>();
@@ -51,8 +59,12 @@ StatusOr<std::optional<std::string>> MessageReader::Receive(std::string_view typ
         absl::InvalidArgumentError("the next message is " + *next + ", not " + std::string(type)));
   }
   const size_t body_bytes = support::LoadLittle<uint32_t>(&head_[kBodyLengthAt]);
-  if (Status fits = CheckMessageSize(pipe_, type, body_bytes); !fits.ok()) return fits;
+  if (Status size = CheckMessageSize(pipe_, type, body_bytes); !size.ok()) return size;
   if (Status read = Fill(body_, body_bytes); !read.ok()) return read;
+  const bool is_large = std::string_view(head_).substr(kTypeAt) == kLargeIntegerType;
+  Status fits = internal::CheckSign(is_large ? internal::kSignOfUint64 : internal::kSignOfSigned,
+                                    sign, body_);
+  if (!fits.ok()) return pipe_.Labelled(fits);
   head_.clear();
   return std::optional(std::exchange(body_, {}));
 }

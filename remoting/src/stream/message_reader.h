@@ -13,9 +13,13 @@
 #include <string>
 #include <string_view>
 
+#include "quern/runtime/internal/sign.h"
 #include "stream/stream_pipe.h"
 
 namespace quern::remoting {
+
+// Returns `type`, or "quern.uint64" for a bare integer above 2^63 - 1. A frame has no other room for its sign.
+std::string_view TypeInFrame(std::string_view type, std::string_view body, internal::Sign sign);
 
 // Returns the bytes that precede a body.
 std::string MessageHead(std::string_view type, size_t body_bytes);
@@ -29,7 +33,7 @@ class MessageReader {
 
   // See ByteStream::NextType() and Receive().
   StatusOr<std::string> NextType();
-  StatusOr<std::optional<std::string>> Receive(std::string_view type);
+  StatusOr<std::optional<std::string>> Receive(std::string_view type, internal::Sign sign = {});
 
   // FAILED_PRECONDITION if a message has been begun.
   Status CheckBetweenMessages() const;

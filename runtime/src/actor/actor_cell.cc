@@ -9,6 +9,8 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "actor/eviction_exemption.h"
+#include "actor/marks.h"
 #include "actor/spawn_durations.h"
 #include "actor/supervisor_policy.h"
 #include "actor/terminated.h"
@@ -88,11 +90,10 @@ StatusOr<CellPtr<ActorNode>> ActorCell::Spawn(ActorNode& parent, const SpawnRequ
     cell->KeepOptions(*options);
   }
   cell->KeepOwner();
+  cell->AllowWindDown();
   const bool own = options != nullptr && !options->supervisor.is_default();
   const Supervisor& supervisor = own ? options->supervisor : services.options().supervisor;
-  if (supervisor.policy().fail_on_returned_errors || services.options().eviction.limit != 0) {
-    cell->after_message_ = true;
-  }
+  if (supervisor.policy().fail_on_returned_errors) cell->after_message_ = true;
   cell->MarkSignal(kStartSignal);
   // From here on others can find the cell and send to it. Its mailbox is not idle, so only Start()
   // schedules it.
@@ -121,7 +122,9 @@ QUERN_ALWAYS_INLINE TurnResult ActorCell::OnMessage(Turn& turn, Envelope* envelo
   Thunk thunk = actor_class().handlers->Find(*envelope);
   void* self = object();
   if (in_state_ || owned_) [[unlikely]] {
-    if (owned_ && RefusedByOwner(envelope)) return TurnResult::kContinue;
+    if (owned_ && (KeepsForOwner(turn, envelope) || RefusedByOwner(envelope))) {
+      return TurnResult::kContinue;
+    }
     if (in_state_) extras().states.Find(*envelope, &thunk, &self);
   }
   if (thunk == nullptr) [[unlikely]] {
@@ -154,16 +157,18 @@ TurnResult ActorCell::OnTerminated(Turn& turn, Envelope* envelope) {
 TurnResult ActorCell::AfterMessage(Turn& turn) {
   ActorExtras& mine = MakeExtras();
   mine.passivation.CountMessage();
+  if (mine.wind_down.NoteMessage(*this)) Signal(kWindDownSignal);
   if (mine.failures != nullptr) {
     const Status returned = mine.failures->TakeReturned();
     if (!returned.ok()) return FailWhenAlone(turn, returned);
+    if (!std::exchange(turn.skipped, false) && !turn.cancelled)
+      mine.failures->budget().NoteHandled();
   }
-  if (!mine.passivation.spent() || StopRequested() || HasAwayTurns() ||
-      !mine.passivation.MayEnd(turn)) {
+  if (!mine.passivation.spent() || mine.wind_down.begun() || StopRequested() ||
+      DeferUntilAlone(kIdleSignal) || !mine.passivation.MayEnd(turn)) {
     return TurnResult::kContinue;
   }
-  Publish<ActorPassivated>(*this, turn);
-  return BeginStop(turn);
+  return Passivate(turn);
 }
 
 // --- Signals ----------------------------------------------------------------------------------
@@ -196,7 +201,9 @@ TurnResult ActorCell::OnLifeSignals(Turn& turn, uint32_t bits) {
   }
   if (on(kDismissSignal) && !stopping()) {
     extras().owner->NoteStop(ActorOwner::StopCause::kDismissed);
-    return BeginStop(turn);
+    if (state_ != ActorState::kRunning || (bits & kFailedSignal) != 0) return BeginStop(turn);
+    ReturnStash(SIZE_MAX);  // those that move are set aside first
+    return BeginWindDown(turn, WindDown::Cause::kDismissed);
   }
   if (on(kFailedSignal) && state_ == ActorState::kRunning) {
     result = Fail(turn, failures().TakeDeferred());
@@ -211,19 +218,7 @@ TurnResult ActorCell::OnLifeSignals(Turn& turn, uint32_t bits) {
   if (on(kSuspensionSignal)) ObeySuspension(turn);
   if (on(kEscalationSignal)) result = TakeEscalations(turn);
   if (on(kResumeSignal) && state_ == ActorState::kEscalated) result = Resume(turn);
-  if (on(kIdleSignal) && state_ == ActorState::kRunning && MakeExtras().passivation.Expired(turn)) {
-    Publish<ActorPassivated>(*this, turn);
-    return BeginStop(turn);
-  }
-  if (!on(kEvictionSignal) || state_ != ActorState::kRunning) return result;
-  if (parent() == nullptr) {
-    MakeExtras().root->eviction.Run(turn, *this);
-  } else if (!owned_ && MakeExtras().passivation.MayEvict(turn) && LivingChildren().empty()) {
-    // Otherwise the reasons for choosing this actor no longer hold.
-    Publish<ActorEvicted>(*this, turn);
-    result = BeginStop(turn);
-  }
-  return result;
+  return result == TurnResult::kContinue ? OnWindDownSignals(turn, bits) : result;
 }
 
 Status ActorCell::Request(LifeOrder order) {
@@ -248,6 +243,59 @@ void ActorCell::ObeySuspension(Turn& turn) {
     MakeExtras().passivation.RestartIdleTime();
     Publish<ActorResumed>(*this, turn);
   }
+}
+
+// --- Wind-down --------------------------------------------------------------------------------
+
+TurnResult ActorCell::OnWindDownSignals(Turn& turn, uint32_t bits) {
+  using enum WindDown::Cause;
+  const WindDown& wind_down = extras().wind_down;
+  if (stopping()) return TurnResult::kContinue;
+  if ((bits & kWindDownSignal) != 0 && wind_down.requested()) return BeginWindDown(turn, kResized);
+  if (wind_down.begun()) return HasAwayTurns() ? TurnResult::kContinue : StopIfWoundDown(turn);
+  if (state_ != ActorState::kRunning) return TurnResult::kContinue;
+  if ((bits & kIdleSignal) != 0 && MakeExtras().passivation.Expired(turn)) {
+    return Passivate(turn);
+  }
+  if ((bits & kEvictionSignal) == 0) return TurnResult::kContinue;
+  if (parent() == nullptr) {
+    MakeExtras().root->eviction.Run(turn, *this);
+  } else if (!owned_ && extras().passivation.MayEvict(turn) && LivingChildren().empty()) {
+    return BeginWindDown(turn, kEvicted);  // otherwise the reasons for choosing it no longer hold
+  }
+  return TurnResult::kContinue;
+}
+
+// A restart stops children at once and repeats the stash, so a routee tries again after a later message.
+TurnResult ActorCell::Passivate(Turn& turn) {
+  if (!HasMark<EvictionExemption>(*parent())) {
+    return BeginWindDown(turn, WindDown::Cause::kPassivated);
+  }
+  const bool has_work = (stash() != nullptr && stash()->size() != 0) ||
+                        WindDown::HasBusyDescendants(*this, Now(turn));
+  if (!has_work && MakeExtras().passivation.Renew()) Signal(kRestartSignal);
+  return TurnResult::kContinue;
+}
+
+TurnResult ActorCell::BeginWindDown(Turn& turn, WindDown::Cause cause) {
+  Guard();
+  MakeExtras().wind_down.Begin(cause);
+  return StopIfWoundDown(turn);
+}
+
+TurnResult ActorCell::StopIfWoundDown(Turn& turn) {
+  using enum WindDown::Cause;
+  ActorExtras& mine = MakeExtras();
+  const WindDown::Cause cause = mine.wind_down.cause();
+  if ((cause == kPassivated || cause == kEvicted) && mine.passivation.paused()) {
+    mine.wind_down.Cancel();
+    return TurnResult::kContinue;
+  }
+  const bool cannot_finish = cause == kDismissed && state_ != ActorState::kRunning;
+  if (!cannot_finish && !mine.wind_down.IsOver(turn, *this)) return TurnResult::kContinue;
+  if (cause == kPassivated) Publish<ActorPassivated>(*this, turn);
+  if (cause == kEvicted) Publish<ActorEvicted>(*this, turn);
+  return BeginStop(turn);
 }
 
 // --- Start ------------------------------------------------------------------------------------
@@ -322,9 +370,8 @@ TurnResult ActorCell::FinishStop(Turn& turn) {
     (void)have->escalations.Take();  // each of these children may hold this cell, in a cycle
     have->escalations.Forget();
   }
-  ReturnStash(SIZE_MAX);  // Close() refuses these messages too
   std::vector<Envelope*> unhandled;
-  owned_&& NoteStop() ? CloseForOwner(turn, &unhandled) : Close(turn);
+  CloseAndReport(turn, &unhandled);
   DestroyObject(turn);
   turn.worker->tells().Flush();  // messages of the destructor come before Terminated
   DropArguments();
@@ -421,6 +468,7 @@ TurnResult ActorCell::Fail(Turn& turn, const Status& why) {
     return TurnResult::kContinue;
   }
   const RestartLimits limits = restart_limits();
+  after_message_ = true;  // the budget counts the messages between failures
   if (state_ == ActorState::kStarting || mine.budget().starting()) {
     mine.budget().CountFailedStart(limits, Now(turn));
   }

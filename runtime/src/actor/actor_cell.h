@@ -63,6 +63,13 @@ class ActorCell final : public ActorNode {
   // Called after a handler that did not throw, if after_message_ is set.
   TurnResult AfterMessage(Turn& turn);
 
+  // Begins a WindDown, or gives a routee a new object.
+  TurnResult Passivate(Turn& turn);
+  // Begins a WindDown, and stops the actor if it has nothing to finish.
+  TurnResult BeginWindDown(Turn& turn, WindDown::Cause cause);
+  TurnResult StopIfWoundDown(Turn& turn);
+  TurnResult OnWindDownSignals(Turn& turn, uint32_t bits);
+
   // Construct() runs the constructor and OnStart.
   TurnResult Construct(Turn& turn);
   Status RunOnStart(Turn& turn);

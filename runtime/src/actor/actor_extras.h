@@ -19,6 +19,7 @@
 #include "actor/failures.h"
 #include "actor/passivation.h"
 #include "actor/state_stack.h"
+#include "actor/wind_down.h"
 #include "base/lazy.h"
 #include "cell/actor_timers.h"
 #include "cell/mailbox_extras.h"
@@ -67,6 +68,7 @@ struct ActorExtras {
 
   // Own turn only. Parts behind a pointer are created when first needed.
   Passivation passivation;
+  WindDown wind_down;
   StateStack states;
   Watches watches;
   std::unique_ptr<ActorTimers> timers;

@@ -5,10 +5,15 @@
 #include <memory>
 #include <utility>
 
+#include "actor/eviction_exemption.h"
 #include "actor/marks.h"
 #include "actor/pipes.h"
+#include "cell/dead_letters.h"
 #include "cell/refusals.h"
 #include "cell/turn.h"
+#include "quern/runtime/event_stream.h"
+#include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/interrupted_tell.h"
 
 // sanitizer/asan_interface.h; null without AddressSanitizer.
 extern "C" {
@@ -190,6 +195,37 @@ void ActorNode::KeepOwner() {
   owned_ = true;
 }
 
+// A router and an owner know when their last message has arrived. So their actors need no guard
+// until they wind down.
+void ActorNode::AllowWindDown() {
+  const bool evictable = services().options().eviction.limit != 0 && !HasMark<HelperActor>(*this);
+  if (evictable || extras().passivation.limited() || parent_->extras().wind_down.possible()) {
+    Guard();
+  } else if (!owned_ && !HasMark<EvictionExemption>(*parent_)) {
+    return;
+  }
+  MakeExtras().wind_down.Allow();
+}
+
+void ActorNode::Guard() {
+  after_message_ = true;
+  gate_.Set(CellGate::kGuarded);
+}
+
+TellResult ActorNode::PostGuarded(Envelope* envelope) {
+  if (closed()) return PostPastGuard(envelope);
+  if (!WindDown::Enter(*this, *envelope)) {
+    const std::string path = Path();
+    Refuse(*this, envelope, DeadLetterReason::kStopped, StopError(path + " is stopping", path));
+    return TellResult::kStopped;
+  }
+  // The message may end the actor, and with it the Ref through which it came.
+  const auto self = CellPtr<ActorNode>::Share(this);
+  const TellResult result = PostPastGuard(envelope);
+  WindDown::Leave(*this);
+  return result;
+}
+
 bool ActorNode::NoteStop(ActorOwner::StopCause cause) const {
   using enum ActorOwner::StopCause;
   ActorOwner* const owner = extras().owner;
@@ -210,11 +246,49 @@ bool ActorNode::RefusedByOwner(Envelope* envelope) {
   return true;
 }
 
-void ActorNode::CloseForOwner(Turn& turn, std::vector<Envelope*>* unhandled) {
+bool ActorNode::KeepsForOwner(Turn& turn, Envelope* envelope) {
+  if (extras().wind_down.cause() != WindDown::Cause::kDismissed) return false;
+  const EnvelopeExtra* const extra = FindExtra(*envelope);
+  if (extra == nullptr || !extra->through_owner) return false;
+  WindDown& wind_down = MakeExtras().wind_down;
+  wind_down.SetAside(Detach(turn, envelope));
+  if (wind_down.NoteMessage(*this)) Signal(kWindDownSignal);
+  return true;
+}
+
+// The program has chosen each other stop, itself or through a supervisor.
+bool ActorNode::LosesWork() const {
+  using enum ActorOwner::StopCause;
+  for (const ActorNode* node = this; node != nullptr; node = node->parent_) {
+    if (HasMark<HelperActor>(*node)) return false;
+  }
+  return owned_ ? extras().owner->NoteStop(kNone) == kDismissed : services().stopping();
+}
+
+void ActorNode::CloseAndReport(Turn& turn, std::vector<Envelope*>* unhandled) {
+  size_t stashed = ReturnStash(SIZE_MAX);
+  if (extras().wind_down.possible()) {
+    const std::vector<Envelope*> aside = MakeExtras().wind_down.End();
+    for (size_t i = aside.size(); i > 0; --i) PushFront(aside[i - 1]);
+    stashed += aside.size();
+  }
+  if (!owned_ && stashed == 0) return Close(turn);
+  const bool moves = owned_ && NoteStop();
+  const bool loses = LosesWork();
+  // After a complete wind-down, the mailbox has only what the ending tree has sent to itself.
+  const ActorNode* top = this;
+  while (owned_ && top->parent_->parent_ != nullptr) top = top->parent_;
+  const bool is_cut_off = owned_ && !top->extras().wind_down.complete();
   Close(turn, [&](Envelope* envelope) {
+    const bool counts = stashed != 0 || is_cut_off;
+    if (stashed != 0) --stashed;
     const EnvelopeExtra* const extra = FindExtra(*envelope);
-    extra != nullptr && extra->through_owner ? unhandled->push_back(envelope)
-                                             : RefuseStopped(*this, envelope);
+    if (moves && extra != nullptr && extra->through_owner) return unhandled->push_back(envelope);
+    if (loses && counts && !envelope->is_ask() && !IsOwnMessage(*this, *envelope) &&
+        !IsHousekeeping(envelope->signature->message_name)) {
+      services().events().Publish(AbandonedTell{});
+    }
+    RefuseStopped(*this, envelope);
   });
 }
 
@@ -325,8 +399,7 @@ ActorTimers* ActorNode::Timers(bool make) {
 }
 
 OpenWork* ActorNode::open_work() {
-  const bool ends = services().options().eviction.limit != 0 || extras().passivation.limited();
-  return ends ? &MakeExtras().passivation.open_work() : nullptr;
+  return extras().wind_down.possible() ? &MakeExtras().passivation.open_work() : nullptr;
 }
 
 std::string_view HintAbout(const ActorNode& actor, const Signature& unknown) {

@@ -49,8 +49,9 @@ class ActorNode : public MailboxCell {
   static constexpr uint32_t kResumeSignal = kOwnSignals << 7;        // the parent decided to resume
   // This actor must be evicted. For the root: count the actors.
   static constexpr uint32_t kEvictionSignal = kOwnSignals << 8;
-  // The ActorOwner stops this actor once its running handlers have ended, without cancelling them.
+  // The ActorOwner makes this actor wind down, so that it can continue elsewhere.
   static constexpr uint32_t kDismissSignal = kOwnSignals << 9;
+  static constexpr uint32_t kWindDownSignal = kOwnSignals << 10;  // WindDown must check
   // A failure was deferred until no other handler of this actor runs.
   static constexpr uint32_t kFailedSignal = kOwnSignals << 15;
 
@@ -67,6 +68,7 @@ class ActorNode : public MailboxCell {
   bool StopAwaitedBy(const Cell& waiter) const override;
   Status Hopeless(const CallChain& askers) const override;
   bool ReadsCauses() const override;
+  bool LosesWork() const override;
 
   // Returns null for the root.
   ActorNode* parent() const { return parent_; }
@@ -83,6 +85,7 @@ class ActorNode : public MailboxCell {
   ActorState state() const { return state_.load(std::memory_order_seq_cst); }
   std::string_view state_name() const;
   bool stopping() const { return state() == ActorState::kStopping; }
+  bool winds_down() const { return gate_.Has(CellGate::kGuarded) && extras().wind_down.begun(); }
 
   // Return the optional parts: extras() to read them, which are all empty if the actor has none,
   // and MakeExtras() to use them. Thread-safe.
@@ -125,13 +128,21 @@ class ActorNode : public MailboxCell {
   void KeepOptions(const SpawnOptions& options);
   // Takes over the owner of the parent, or the one in the dependencies.
   void KeepOwner();
+  // Prepares for a WindDown, if Quern may stop this actor or an ancestor. Call it after those two.
+  void AllowWindDown();
+  // Makes senders count themselves from now on.
+  void Guard();
+  TellResult PostGuarded(Envelope* envelope) final;
   // Notifies the owner that this actor stops, if it is the topmost one. Returns true if the owner
   // wants its unhandled messages back. Thread-safe.
   bool NoteStop(ActorOwner::StopCause cause = ActorOwner::StopCause::kOwn) const;
   // Returns true, and refuses the message, if the owner lets no handler begin.
   bool RefusedByOwner(Envelope* envelope);
-  // Like Close(), but keeps the messages that came through the owner.
-  void CloseForOwner(Turn& turn, std::vector<Envelope*>* unhandled);
+  // Returns true if the message is set aside for the next start of a dismissed actor.
+  bool KeepsForOwner(Turn& turn, Envelope* envelope);
+  // Closes the cell and refuses its messages, but keeps those that go back to the owner. Reports the
+  // tells that the stop of a node cannot see in mailboxes.
+  void CloseAndReport(Turn& turn, std::vector<Envelope*>* unhandled);
   Failures& failures();
   // Ends what the object has begun outside of its handlers: timers, pipes, watches.
   void EndWork();

@@ -1,7 +1,7 @@
 // An ActorOwner stands above an actor of the root and all its descendants, which may run only for as
 // long as it allows. A spawn names it in SpawnOptions::dependencies. Named actors have one.
 //
-// Thread-safe. Nothing suspends.
+// Thread-safe. Only CheckMayRun() suspends.
 
 #ifndef QUERN_RUNTIME_SRC_ACTOR_ACTOR_OWNER_H_
 #define QUERN_RUNTIME_SRC_ACTOR_ACTOR_OWNER_H_
@@ -26,6 +26,9 @@ class ActorOwner {
 
   // Returns an error if no handler may begin. The owner has then asked the actor to stop.
   virtual Status CheckMayRun() = 0;
+
+  // Returns true if the owner has accepted messages that it has not forwarded yet.
+  virtual bool HasMail() const = 0;
 
   // Adds the owner's identity to the stamp of a message or reply.
   virtual void FillSender(SenderStamp* stamp) const = 0;

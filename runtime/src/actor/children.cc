@@ -55,7 +55,9 @@ Status Children::Add(ActorNode* child) {
   } else {
     TakeGone(&ended);  // an ended child may still have the name
     if (const auto [holder, added] = named_.insert(child); !added) {
-      const bool ends = (*holder)->stopping() || (*holder)->StopRequested() || (*holder)->closed();
+      const ActorNode& other = **holder;
+      const bool ends =
+          other.stopping() || other.StopRequested() || other.closed() || other.winds_down();
       return absl::AlreadyExistsError(absl::StrCat(
           "spawn ", child->Path(), ": that name is taken",
           ends ? " by an actor that is still stopping; StopAndWait() returns when it is free"
@@ -168,6 +170,8 @@ bool Children::Stop(Stopping which) {
       asked.push_back(CellPtr<ActorNode>::Share(cell));
     });
   }
+  std::ranges::sort(asked, {},
+                    [](const CellPtr<ActorNode>& cell) { return cell->id(); });  // as All()
   for (const auto& cell : asked) cell->RequestStop();
   return none;
 }
@@ -186,6 +190,8 @@ std::vector<CellPtr<ActorNode>> Children::All() {
   TakeGone(&ended);
   all.reserve(named_.size() + unnamed_.size());
   for (ActorNode* cell : named_) all.push_back(CellPtr<ActorNode>::Share(cell));
+  // The order of the table differs between runs, and a simulation must repeat from its seed.
+  std::ranges::sort(all, {}, [](const CellPtr<ActorNode>& cell) { return cell->id(); });
   unnamed_.ForEach([&](ActorNode* cell) {
     if (!cell->named()) all.push_back(CellPtr<ActorNode>::Share(cell));
   });

@@ -61,8 +61,12 @@ bool Passivation::Expired(Turn& turn) {
   if (had_message_) last_active_ += kActivityTouchEvery.count();
   had_message_ = false;
   const Time due = TimeAfter(Time(Duration(last_active_)), idle_max_);
-  if (now >= due) return true;
-  Arm(turn, due);
+  if (now < due) {
+    Arm(turn, due);
+    return false;
+  }
+  if (!WindDown::HasBusyDescendants(static_cast<const ActorNode&>(*turn.cell), now)) return true;
+  had_message_ = true;
   return false;
 }
 

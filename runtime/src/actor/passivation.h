@@ -1,10 +1,12 @@
 // Passivation stops an actor that was idle for a given time or has handled a given number of
 // messages. It also measures how much an actor is used, for eviction (eviction.h).
 //
-// An actor with work under way (open_work.h) is not idle. Activity is measured to
-// kActivityTouchEvery, so that a message rarely costs a write to shared memory.
+// Nothing would replace a routee, so it restarts instead, and keeps its mailbox.
 //
-// Owner only: the actor's turn. Rank() and open_work() are thread-safe.
+// An actor with work under way (open_work.h) or with busy descendants is not idle. Activity is
+// measured to kActivityTouchEvery, so that a message rarely costs a write to shared memory.
+//
+// Owner only: the actor's turn. Rank(), open_work() and handled() are thread-safe.
 
 #ifndef QUERN_RUNTIME_SRC_ACTOR_PASSIVATION_H_
 #define QUERN_RUNTIME_SRC_ACTOR_PASSIVATION_H_
@@ -12,6 +14,7 @@
 #include <atomic>
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "cell/open_work.h"
 #include "quern/runtime/clock.h"
@@ -36,9 +39,10 @@ class Passivation {
   void CountMessage();
   // Returns true if the actor has handled its number of messages. It may end if MayEnd().
   bool spent() const {
-    return messages_max_ != 0 && !paused_ &&
-           handled_.load(std::memory_order_relaxed) >= messages_max_;
+    return messages_max_ != 0 && !paused_ && handled() - renewed_at_ >= messages_max_;
   }
+  // Counts the messages anew, for a new object. Returns false if the present one has handled none.
+  bool Renew() { return std::exchange(renewed_at_, handled()) != handled(); }
   // Returns true if no work is under way. Otherwise arms the timer, to check again later.
   bool MayEnd(Turn& turn);
   // Called at the end of each turn. Records that the actor was used.
@@ -60,6 +64,9 @@ class Passivation {
   std::optional<uint64_t> Rank(EvictionPolicy policy, Time now) const;
 
   OpenWork& open_work() { return open_work_; }
+  const OpenWork& open_work() const { return open_work_; }
+  uint64_t handled() const { return handled_.load(std::memory_order_relaxed); }
+  bool paused() const { return paused_; }
 
  private:
   void Arm(Turn& turn, Time due);
@@ -72,6 +79,7 @@ class Passivation {
   std::atomic<uint64_t> handled_{0};       // messages since the spawn
   Duration idle_max_{};
   uint64_t messages_max_ = 0;
+  uint64_t renewed_at_ = 0;  // handled_ at the last Renew()
   CellTimerPtr timer_;
 };
 

@@ -1,7 +1,7 @@
 #include "actor/pipes.h"
 
+#include <map>
 #include <utility>
-#include <vector>
 
 #include <absl/strings/str_cat.h>
 
@@ -22,7 +22,7 @@ namespace quern::internal {
 bool Pipes::Add(std::shared_ptr<Pipe> pipe) {
   absl::MutexLock lock(&mutex_);
   if (pipes_.size() >= kPipesPerActorMax) return false;
-  pipes_.insert(std::move(pipe));
+  pipes_.emplace(std::move(pipe), ++added_);
   return true;
 }
 
@@ -32,12 +32,12 @@ void Pipes::Remove(const std::shared_ptr<Pipe>& pipe) {
 }
 
 void Pipes::CancelAll() {
-  std::vector<std::shared_ptr<Pipe>> pipes;
+  std::map<uint64_t, std::shared_ptr<Pipe>> pipes;
   {
     absl::MutexLock lock(&mutex_);
-    pipes.assign(pipes_.begin(), pipes_.end());
+    for (const auto& [pipe, number] : pipes_) pipes.emplace(number, pipe);
   }
-  for (const std::shared_ptr<Pipe>& pipe : pipes) pipe->Cancel();
+  for (const auto& [number, pipe] : pipes) pipe->Cancel();
 }
 
 Pipe::Pipe(std::shared_ptr<Pipes> owner, const Turn& starter, CellPtr<Cell> to,

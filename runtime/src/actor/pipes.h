@@ -7,8 +7,9 @@
 #define QUERN_RUNTIME_SRC_ACTOR_PIPES_H_
 
 #include <atomic>
+#include <cstdint>
 #include <memory>
-#include <unordered_set>
+#include <unordered_map>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
@@ -33,7 +34,9 @@ class Pipes {
 
  private:
   absl::Mutex mutex_;
-  std::unordered_set<std::shared_ptr<Pipe>> pipes_ ABSL_GUARDED_BY(mutex_);
+  // Each has its number, because a simulation repeats only if they are cancelled in a fixed order.
+  std::unordered_map<std::shared_ptr<Pipe>, uint64_t> pipes_ ABSL_GUARDED_BY(mutex_);
+  uint64_t added_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 // One pipe. Everything but Cancel() belongs to the worker that created it.

@@ -57,6 +57,16 @@ StatusOr<Duration> RestartBudget::Next(const RestartLimits& limits, Time now) {
                                                      Millis(limits.start_timeout),
                                                      " ms (SpawnOptions::start_timeout)"));
   }
+  // An actor that does other work between its failures is healthy. Each message halves its pause and takes back a
+  // restart, unless the program has set a limit. The first may only be a probe, but a worker gets nothing but jobs.
+  const int handled = std::exchange(handled_, 0);
+  const int useful = &limits.supervisor == &WorkerSupervisor() ? handled : std::max(handled - 1, 0);
+  if (!policy.counts_rare_failures || policy.restarts_max == std::numeric_limits<int>::max()) {
+    pause_ /= int64_t{1} << useful;
+    if (pause_ < policy.backoff.min) pause_ = Duration::zero();
+    in_window_ -= std::min(in_window_, useful);
+  }
+  if (handled == kRareFailureAfter) pause_ = Duration::zero();
   if (in_window_ == 0 || now - window_start_ >= policy.restart_window) {
     window_start_ = now;
     in_window_ = 0;

@@ -14,6 +14,7 @@
 
 #include "actor/supervisor_policy.h"
 #include "quern/runtime/clock.h"
+#include "quern/runtime/limits.h"
 #include "quern/runtime/status.h"
 
 namespace quern::internal {
@@ -42,6 +43,9 @@ class RestartBudget {
   // it has started for the first time.
   bool Started();
 
+  // Counts a message that was handled without a failure.
+  void NoteHandled() { handled_ += handled_ < kRareFailureAfter ? 1 : 0; }
+
   uint64_t restarts() const { return restarts_; }
   // Returns true if the actor has failed to start and has never run.
   bool starting() const { return failed_starts_ != 0; }
@@ -55,6 +59,7 @@ class RestartBudget {
   Time window_start_{};  // the window begins with the first restart in it
   int in_window_ = 0;
   int failed_starts_ = 0;  // in a row
+  int handled_ = 0;        // since the last restart, up to kRareFailureAfter
   Time start_deadline_{};
   Time last_failure_{};
   Duration pause_{};

@@ -58,6 +58,7 @@ Supervisor Supervisor::Restarts(int count, Duration window, Directive when_spent
   return With([&](Policy& p) {
     p.restarts_max = count;
     p.restart_window = window;
+    p.counts_rare_failures = true;
     p.when_spent = when_spent;
   });
 }

@@ -22,6 +22,7 @@ struct Supervisor::Policy {
   Strategy strategy = Strategy::kOneForOne;
   int restarts_max = kRestartsMax;
   Duration restart_window = kRestartWindow;
+  bool counts_rare_failures = false;  // the program has set the limit
   Directive when_spent = Directive::kStop;
   RestartBackoff backoff;
   bool fail_on_returned_errors = false;

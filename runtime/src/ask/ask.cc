@@ -341,13 +341,13 @@ void ReportFailedTell(const Envelope& envelope, const Status& status) {
   const bool stops =
       turn->cancelled || turn->cell->StopRequested() || turn->cell->services().stopping();
   if ((stops && absl::IsCancelled(status)) || IsCausedByTheStop(turn->cell->services(), status)) {
-    SenderStamp self;
-    turn->cell->FillSender(&self);
-    const bool is_grain = self.grain.ToString() == turn->cell->Path();
     const EnvelopeExtra* const extra = FindExtra(envelope);
-    if (is_grain && (extra == nullptr || !extra->is_tick) &&
-        !IsHousekeeping(envelope.signature->message_name)) {
-      turn->cell->services().events().Publish(InterruptedTell{});
+    CellServices& services = turn->cell->services();
+    if (services.events().Wanted<InterruptedTell>() && (extra == nullptr || !extra->is_tick) &&
+        !IsHousekeeping(envelope.signature->message_name) && turn->cell->LosesWork()) {
+      services.events().Publish(InterruptedTell{});
+      services.dead_letters().Add(envelope, DeadLetterReason::kStopped, turn->cell->Path(),
+                                  "the stop has cancelled its handler");
     }
     return;
   }

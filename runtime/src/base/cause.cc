@@ -35,6 +35,10 @@ std::string_view CauseName(ErrorCause cause) {
       return "from_handler";
     case ErrorCause::kStoreBusy:
       return "store_busy";
+    case ErrorCause::kOverloaded:
+      return "overloaded";
+    case ErrorCause::kNoMemory:
+      return "no_memory";
     case ErrorCause::kOption:
       return "option";
     case ErrorCause::kNeedsKey:

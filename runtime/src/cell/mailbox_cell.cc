@@ -2,14 +2,13 @@
 
 #include <utility>
 
-#include <absl/strings/str_cat.h>
-
 #include "base/always_inline.h"
 #include "base/describe_exception.h"
 #include "cell/actor_timers.h"
 #include "cell/disposition.h"
 #include "cell/exclusive_section.h"
 #include "cell/message_loop.h"
+#include "messaging/ask_outcome.h"
 #include "messaging/handler_error.h"
 #include "messaging/prefetch.h"
 #include "metrics/hot_cells.h"
@@ -29,17 +28,6 @@ namespace {
   if (timers != nullptr && timers->BeginTick(extra.timer, extra.tick != nullptr)) return true;
   FinishEnvelope(envelope);
   return false;
-}
-
-[[gnu::cold]] void DropLateAsk(Turn& turn, Envelope* envelope) {
-  const MailboxCell& cell = *turn.cell;
-  Status why = absl::DeadlineExceededError(
-      absl::StrCat("the deadline passed while the ask was queued at ", cell.Path()));
-  FailHandlerSpan(turn, why);
-  EndHandlerSpan(turn, "expired");
-  turn.headers = {};
-  const bool answered = DropEnvelope(envelope, std::move(why));
-  if (answered) cell.services().asks().TimedOut(TimeoutCause::kNotBegun);
 }
 
 // These two are functions of their own, so that messages without headers do not pay for them.
@@ -170,11 +158,31 @@ bool MailboxCell::BudgetUsed(Turn& turn, int handled, Time* started, int* clock_
   return handled >= options.turn_messages || now - *started >= options.turn_time;
 }
 
+[[gnu::noinline]] void MailboxCell::DropLateAsk(Turn& turn, Envelope* envelope) {
+  const bool was_refused = (envelope->ask_state.load(std::memory_order_relaxed) & kAskFailed) != 0;
+  Status why;
+  if (!was_refused || !turn.headers.empty()) {
+    why = was_refused ? absl::UnavailableError("the ask was refused at " + Path())
+                      : absl::DeadlineExceededError(
+                            "the deadline passed while the ask was queued at " + Path());
+    FailHandlerSpan(turn, why);
+    EndHandlerSpan(turn, was_refused ? "refused" : "expired");
+    turn.headers = {};
+  }
+  turn.skipped = true;
+  if (DropEnvelope(envelope, std::move(why))) services().asks().TimedOut(TimeoutCause::kNotBegun);
+  // The message loop does not notice a queue of very quick handlers, nor one in a policy mailbox.
+  if (!was_refused) GuardAgainstOverload(Duration::zero());
+}
+
 bool MailboxCell::BeginAskOrExtra(Turn& turn, Envelope* envelope) {
   if ((envelope->flags & Envelope::kExtra) != 0) [[unlikely]] {
     const EnvelopeExtra& extra = *envelope->extra;
     if (extra.receiver() != nullptr && turn.consuming) PrefetchWaiting(queue_.First());
-    if (extra.timer != 0 && !extra.tick_begun && !BeginTick(*this, envelope)) return false;
+    if (extra.timer != 0 && !extra.tick_begun && !BeginTick(*this, envelope)) {
+      turn.skipped = true;
+      return false;
+    }
     if (!extra.headers.empty()) TakeHeaders(turn, envelope);
     if (!envelope->is_ask()) return true;
   }
@@ -186,6 +194,7 @@ bool MailboxCell::BeginAskOrExtra(Turn& turn, Envelope* envelope) {
     return false;
   }
   ask.Begin(now);
+  turn.deadline = ask.deadline;
   turn.effects.Reset((envelope->flags & Envelope::kActed) != 0);
   return true;
 }
@@ -280,6 +289,10 @@ bool MailboxCell::BeginAnswerWait(Turn& turn, bool open) {
   // The first such wait of a handler leaves the mailbox to a new turn. The cell is pinned before it
   // is queued, so a worker that steals it sends it back here (TurnOf).
   if (std::exchange(turn.consuming, false)) {
+    if (!queue_.Empty() && turn.envelope->is_ask()) {
+      const Duration held = turn.worker->now() - turn.envelope->ask().begun();
+      if (held >= kQueueStandsAfter) GuardAgainstOverload(held);
+    }
     Detach(turn, turn.envelope);
     state.BeginAway(*turn.worker);
     turn.worker->queue().PushBack(this);

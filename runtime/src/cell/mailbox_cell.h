@@ -11,6 +11,7 @@
 #ifndef QUERN_RUNTIME_SRC_CELL_MAILBOX_CELL_H_
 #define QUERN_RUNTIME_SRC_CELL_MAILBOX_CELL_H_
 
+#include <chrono>
 #include <cstdint>
 #include <exception>
 #include <functional>
@@ -66,6 +67,10 @@ class MailboxCell : public MessageReceiver {
   // only.
   virtual void OnReturnedError(Turn&, const Status&) {}
 
+  // Returns true if a tell that a stop of this cell cuts off now is lost work of the program. Own
+  // turn only.
+  virtual bool LosesWork() const { return true; }
+
   // Returns true if the asks of this cell fail with all their causes. During the system's stop they
   // do, because ReportFailedTell() reads an error that a handler passes on. Thread-safe.
   virtual bool ReadsCauses() const { return services().stopping(); }
@@ -100,6 +105,9 @@ class MailboxCell : public MessageReceiver {
 
  protected:
   MailboxCell(CellServices* services, uint64_t id) : MessageReceiver(services, id) {}
+
+  // An ask that has waited so long behind other messages is a reason to look for overload.
+  static constexpr Duration kQueueStandsAfter = std::chrono::milliseconds(1);
 
   // kReleased: the turn must not access the cell any more, because it may run on another worker or
   // have been freed.
@@ -163,6 +171,8 @@ class MailboxCell : public MessageReceiver {
   // Begins an ask, or a message with an EnvelopeExtra. Returns false if it must not be handled any
   // more (the asker has given up, the timer was cancelled); the envelope has then been ended.
   bool BeginAskOrExtra(Turn& turn, Envelope* envelope);
+  // Ends an ask that has its answer, or whose deadline has passed.
+  void DropLateAsk(Turn& turn, Envelope* envelope);
   // Ends a message whose handler threw.
   Failed EndThrown(Turn& turn, Envelope* envelope, std::unique_ptr<std::exception_ptr> thrown);
   // Ends the turn of a handler that has let others run. The last such handler hands the deferred

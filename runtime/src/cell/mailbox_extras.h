@@ -1,6 +1,6 @@
 // Optional parts of a cell's mailbox: messages put back in front of it, a stash, another kind of
 // mailbox, the state of a reentrant cell, a dispatcher. They are created when first needed; all but
-// `front` exist before another thread knows the cell.
+// `front` and `guard` exist before another thread knows the cell.
 
 #ifndef QUERN_RUNTIME_SRC_CELL_MAILBOX_EXTRAS_H_
 #define QUERN_RUNTIME_SRC_CELL_MAILBOX_EXTRAS_H_
@@ -87,7 +87,13 @@ class Stash {
   std::deque<Envelope*> kept_;
 };
 
+class OverloadGuard;
 class Scheduler;
+
+struct DeleteOverloadGuard {
+  void operator()(OverloadGuard* guard) const;
+};
+using OverloadGuardPtr = std::unique_ptr<OverloadGuard, DeleteOverloadGuard>;
 
 struct MailboxExtras {
   EnvelopeList front;  // read and written on the cell's turn only
@@ -98,6 +104,7 @@ struct MailboxExtras {
   std::unique_ptr<PolicyMailbox> policy;        // another kind of mailbox, or null; constant
   std::unique_ptr<ReentrancyState> reentrancy;  // reentrancy and asks in flight, or null; constant
   Scheduler* scheduler = nullptr;               // of a dispatcher, or null; constant
+  OverloadGuardPtr guard;                       // the cell's turn only
 };
 
 }  // namespace quern::internal

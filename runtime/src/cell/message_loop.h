@@ -71,6 +71,7 @@ QUERN_ALWAYS_INLINE void MailboxCell::TurnOf(Kind& self, Worker& worker) {
 template <typename Kind>
 QUERN_ALWAYS_INLINE MailboxCell::TurnEnd MailboxCell::MessageLoop(Kind& self, Turn& turn,
                                                                   int clock_mask) {
+  const Time began = turn.worker->now();
   Time started = kNever;
   int handled = 0;
   // Signals come before the next message. A signal that this load misses is not lost: it has pushed
@@ -119,8 +120,12 @@ QUERN_ALWAYS_INLINE MailboxCell::TurnEnd MailboxCell::MessageLoop(Kind& self, Tu
       self.OnTurnEnd(turn);
       return TurnEnd::kBudgetUsed;
     }
-    // Signal() reschedules an idle cell, so signals need not be checked before going idle.
-    if (extras_used_ == 0 && queue_.Empty() && self.Accepting()) {
+    if (const auto* next = static_cast<const Envelope*>(queue_.First()); next != nullptr) {
+      if (next->is_ask() && turn.worker->now() - began >= kQueueStandsAfter) [[unlikely]] {
+        GuardAgainstOverload(turn.worker->now() - began);
+      }
+    } else if (extras_used_ == 0 && self.Accepting()) {
+      // Signal() reschedules an idle cell, so signals need not be checked before going idle.
       self.OnTurnEnd(turn);
       turn.over = true;
       if (queue_.TryIdle()) return TurnEnd::kReleased;
@@ -142,7 +147,6 @@ QUERN_ALWAYS_INLINE MailboxCell::Failed MailboxCell::RunMessage(Turn& turn, Enve
   constexpr uint8_t kRare = Envelope::kAsk | Envelope::kExtra;
   if ((envelope->flags & kRare) != 0 && !BeginAskOrExtra(turn, envelope)) return nullptr;
   turn.envelope = envelope;
-  if (envelope->is_ask()) turn.deadline = envelope->ask().deadline;
   Context context(&turn);
   // A raw pointer, so that the usual path has nothing to destroy.
   std::exception_ptr* thrown = nullptr;

@@ -4,8 +4,10 @@
 #include <vector>
 
 #include "base/always_inline.h"
+#include "cell/overload_guard.h"
 #include "cell/refusals.h"
 #include "mailbox/queue_faults.h"
+#include "messaging/ask_outcome.h"
 #include "messaging/call_chain.h"
 #include "metrics/class_metrics.h"
 #include "scheduler/schedule.h"
@@ -78,6 +80,10 @@ void MessageReceiver::PostChain(MailboxNode* first, MailboxNode* last) {
 }
 
 TellResult MessageReceiver::PostAtGate(Envelope* envelope) {
+  return gate_.Has(CellGate::kGuarded) ? PostGuarded(envelope) : PostPastGuard(envelope);
+}
+
+TellResult MessageReceiver::PostPastGuard(Envelope* envelope) {
   const uint8_t gate = gate_.bits();
   if ((gate & CellGate::kScreened) != 0 && envelope->is_ask() &&
       RefuseUnanswerable(*this, envelope)) {
@@ -168,8 +174,29 @@ void MessageReceiver::PushFront(Envelope* envelope) {
   extras_used_ |= kFront;
 }
 
-Envelope* MessageReceiver::TakeFromExtras(Turn& turn) {
-  MailboxExtras& extras = *extras_now();
+void MessageReceiver::GuardAgainstOverload(Duration stalled) {
+  if ((extras_used_ & kGuarded) != 0 || messages().empty()) return;
+  MailboxExtras& extras = *mailbox_extras(true);
+  extras.guard.reset(new OverloadGuard(*this, queue_, extras.policy.get(), stalled));
+  extras_used_ |= kGuarded;
+}
+
+OverloadGuardPtr MessageReceiver::ReleaseGuard(Worker& worker) {
+  if ((extras_used_ & kGuarded) == 0 || messages().empty()) return nullptr;
+  extras_used_ &= static_cast<uint8_t>(~kGuarded);
+  extras_now()->guard->BeforeClose(worker);
+  return std::move(extras_now()->guard);
+}
+
+void MessageReceiver::AdoptGuard(OverloadGuardPtr guard) {
+  if (guard == nullptr) return;
+  MailboxExtras& extras = *mailbox_extras(true);
+  guard->MoveTo(*this, queue_, extras.policy.get());
+  extras.guard = std::move(guard);
+  extras_used_ |= kGuarded;
+}
+
+QUERN_ALWAYS_INLINE Envelope* MessageReceiver::TakeUnqueued(Turn& turn, MailboxExtras& extras) {
   if ((extras_used_ & kFront) != 0) {
     if (Envelope* envelope = extras.front.PopFront(); envelope != nullptr) {
       // With an empty stash, the next one stashed is this message, which is older than the rest.
@@ -187,6 +214,17 @@ Envelope* MessageReceiver::TakeFromExtras(Turn& turn) {
     EndQueueFaults(*this, faults);
   }
   if (arrived != kNever) NoteWait(turn, arrived);
+  return envelope;
+}
+
+Envelope* MessageReceiver::TakeFromExtras(Turn& turn) {
+  if (extras_used_ == kReentrancy) return nullptr;
+  MailboxExtras& extras = *extras_now();
+  Envelope* const envelope = TakeUnqueued(turn, extras);
+  if ((extras_used_ & kGuarded) != 0 && !extras.guard->BeforeNext(*turn.worker, envelope)) {
+    extras.guard.reset();
+    extras_used_ &= static_cast<uint8_t>(~kGuarded);
+  }
   return envelope;
 }
 
@@ -232,18 +270,27 @@ void MessageReceiver::DrainClosed() {
 }
 
 void MessageReceiver::Close(Turn& turn, const std::function<void(Envelope*)>& sink) {
+  // An ask that was refused in the queue must not run on another node, which would not know that.
+  const auto pass_on = [&sink](Envelope* envelope) {
+    const bool was_refused =
+        envelope->is_ask() &&
+        (envelope->ask_state.load(std::memory_order_relaxed) & kAskFailed) != 0;
+    was_refused ? void(DropEnvelope(envelope, absl::OkStatus())) : sink(envelope);
+  };
+  std::function<void(Envelope*)> heir;
+  if (sink != nullptr) heir = pass_on;
   gate_.Close();
   // Pairs with SignalToCount(): a thread that sets the bit after this load finds the cell closed.
   if ((signals_.load(std::memory_order_seq_cst) & kCountSignal) != 0) {
     services().census().Report(id(), 0);
   }
   FreeSpent(turn);
-  if (extras_used_ != 0) CloseExtras(sink);
+  if (extras_used_ != 0) CloseExtras(heir);
   do {
     while (MailboxNode* node = queue_.Pop(&turn.spent)) {
       auto* envelope = static_cast<Envelope*>(node);
-      if (!envelope->is_wake_marker() && sink != nullptr) {
-        sink(Detach(turn, envelope));
+      if (!envelope->is_wake_marker() && heir != nullptr) {
+        heir(Detach(turn, envelope));
         continue;
       }
       if (!envelope->is_wake_marker()) RefuseStopped(*this, envelope);
@@ -260,6 +307,8 @@ void MessageReceiver::CloseExtras(const std::function<void(Envelope*)>& sink) {
   if (extras.reentrancy != nullptr) {
     for (Envelope* envelope : std::exchange(extras.reentrancy->aside(), {})) end(envelope);
   }
+  extras.guard.reset();
+  extras_used_ &= static_cast<uint8_t>(~kGuarded);
   extras.before_stash = nullptr;
   while (Envelope* envelope = extras.front.PopFront()) end(envelope);
   if (extras.policy == nullptr) return;

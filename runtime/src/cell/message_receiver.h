@@ -101,6 +101,11 @@ class MessageReceiver : public Runnable {
   void SetStash(size_t capacity);                                 // 0: none
   void SetReentrancy(std::unique_ptr<ReentrancyState> reentrancy);
 
+  // Takes the messages of a cell with CellGate::kGuarded, and passes those that it admits to
+  // PostPastGuard(). Thread-safe.
+  virtual TellResult PostGuarded(Envelope* envelope) { return PostPastGuard(envelope); }
+  TellResult PostPastGuard(Envelope* envelope);
+
   // Like Post(), without the check for ask cycles.
   TellResult Put(Envelope* envelope);
   // Puts a detached envelope in front of all waiting messages. The last one put there runs first.
@@ -108,6 +113,12 @@ class MessageReceiver : public Runnable {
   void PushFront(Envelope* envelope);
   // Returns the next message that is not in the queue, or null. Own turn only.
   Envelope* TakeFromExtras(Turn& turn);
+  // Puts an OverloadGuard in front of the handlers, unless there is one or no message waits. The
+  // messages have stood still for up to `stalled`. For the turn that consumes the mailbox.
+  void GuardAgainstOverload(Duration stalled);
+  // These move a guard to the next cell of a grain. The first returns null if there is none, or no message waits.
+  OverloadGuardPtr ReleaseGuard(Worker& worker);
+  void AdoptGuard(OverloadGuardPtr guard);
   // Records how long a message has waited.
   void NoteWait(const Turn& turn, Time since) const;
 
@@ -126,6 +137,7 @@ class MessageReceiver : public Runnable {
   static constexpr uint8_t kFront = 1;       // messages may wait in MailboxExtras::front
   static constexpr uint8_t kPolicy = 2;      // MailboxExtras::policy exists
   static constexpr uint8_t kReentrancy = 4;  // MailboxExtras::reentrancy exists
+  static constexpr uint8_t kGuarded = 8;     // MailboxExtras::guard exists
 
  private:
   friend class MessageFaults;
@@ -133,6 +145,7 @@ class MessageReceiver : public Runnable {
   MailboxExtras* extras_now() const {
     return const_cast<MessageReceiver*>(this)->mailbox_extras(/*make=*/false);
   }
+  Envelope* TakeUnqueued(Turn& turn, MailboxExtras& extras);
   TellResult PostAsk(Envelope* envelope);
   TellResult PutInline(Envelope* envelope);
   TellResult WakeForMessage();

@@ -40,7 +40,9 @@ struct Turn : ScheduledTurn {
   bool consuming = true;             // false: another turn of the cell has the mailbox
   bool piped = false;                // a pipe: its asks do not block the actor
   Disposition disposition = Disposition::kFinish;  // of `envelope`
-  Cell* forward_to = nullptr;                      // the target of kForward; counted
+  bool skipped =
+      false;  // a message has ended without its handler; only an actor resets and reads it
+  Cell* forward_to = nullptr;  // the target of kForward; counted
   // The cell whose object is being constructed. The Actor base class takes it from here.
   MailboxCell* constructing = nullptr;
   // The mailbox's previous stub. It is freed after the current message, because Detach() may need

@@ -2,11 +2,13 @@
 // are used, and nesting depth and memory are limited.
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 #include <string>
 #include <tuple>
 #include <utility>
 
+#include "codec/count_elements.h"
 #include "codec/own_layout.h"
 #include "codec/wire_format.h"
 #include "codec/wire_input.h"
@@ -17,9 +19,14 @@
 
 namespace quern::internal {
 
+// What a set or map does with equal keys. Protobuf lets the last one count. But in a value with a layout, which Quern has
+// written, they show that the type has changed, and that the next save would lose an element.
+enum class EqualKeys : uint8_t { kLastCounts, kRefused };
+
 class ValueReader {
  public:
-  explicit ValueReader(size_t bytes) : memory_left_(std::max(kDecodedBytesMax, 64 * bytes)) {}
+  ValueReader(size_t bytes, EqualKeys equal_keys)
+      : memory_left_(std::max(kDecodedBytesMax, 64 * bytes)), equal_keys_(equal_keys) {}
 
   bool Message(const Schema& schema, WireInput in, void* value);
 
@@ -78,7 +85,10 @@ class ValueReader {
   bool Row(const Schema& schema, uint32_t number, bool to_the_end, WireInput& in, void* value);
   size_t CountRow(const Schema& element, uint32_t number, bool to_the_end, WireInput in);
 
+  bool HasAllElements(const Schema& schema, uint64_t fields, WireInput whole, char* object);
+
   size_t memory_left_;
+  const EqualKeys equal_keys_;
   int depth_ = 0;
   bool has_skipped_ = false;
   // The source of the elements of the container that is being read.
@@ -122,6 +132,7 @@ bool ValueReader::Message(const Schema& schema, WireInput in, void* value) {
   // message. Bit i stands for the field with index i.
   uint64_t met = 0;
   uint64_t collected = 0;
+  uint64_t keyed = 0;  // the sets and maps that have occurred
   while (!in.empty()) {
     const WireInput here = in;
     WireTag tag;
@@ -144,6 +155,7 @@ bool ValueReader::Message(const Schema& schema, WireInput in, void* value) {
       ok = Single(*field.schema->element, tag.type, in, field.schema->renew(to, 1));
     } else if (field.kind == SchemaKind::kContainer) {
       if ((met & bit) == 0) field.schema->renew(to, 0);
+      if (field.schema->is_unordered) keyed |= bit;
       ok = Container(*field.schema, tag.type, in, to);
     } else if ((met & bit) == 0) {
       in = here;
@@ -162,6 +174,21 @@ bool ValueReader::Message(const Schema& schema, WireInput in, void* value) {
   const uint64_t all = schema.count == 64 ? ~uint64_t{0} : (uint64_t{1} << schema.count) - 1;
   if (met != all) EmptyMissing(schema, met, object);
   --depth_;
+  return keyed == 0 || equal_keys_ == EqualKeys::kLastCounts ||
+         HasAllElements(schema, keyed, whole, object);
+}
+
+bool ValueReader::HasAllElements(const Schema& schema, uint64_t fields, WireInput whole,
+                                 char* object) {
+  for (; fields != 0; fields &= fields - 1) {
+    const auto number = static_cast<uint32_t>(std::countr_zero(fields)) + 1;
+    const SchemaField& field = schema.fields[number - 1];
+    const size_t read = CountRow(*field.schema->element, number, /*to_the_end=*/true, whole);
+    if (read > 1 && CountElements(*field.schema, object + OffsetOf(schema, field)) < read) {
+      Unknown("it has equal keys, of which its set or map would keep only one");
+      return FailIn(schema, number);
+    }
+  }
   return true;
 }
 
@@ -382,9 +409,9 @@ Status NoFunctionForKeys() {
 
 namespace {
 
-Status ReadByPosition(const Schema& schema, std::string_view bytes, void* value,
-                      bool* has_unknown) {
-  ValueReader reader(bytes.size());
+Status ReadByPosition(const Schema& schema, std::string_view bytes, void* value, bool* has_unknown,
+                      EqualKeys equal_keys = EqualKeys::kLastCounts) {
+  ValueReader reader(bytes.size(), equal_keys);
   if (!reader.Message(schema, WireInput(bytes), value)) return reader.Why(schema);
   if (has_unknown != nullptr && reader.has_skipped()) *has_unknown = true;
   return absl::OkStatus();
@@ -395,7 +422,7 @@ Status ReadByPosition(const Schema& schema, std::string_view bytes, void* value,
   const DescribedValue described = SplitLayout(bytes);
   const OwnLayout& own = OwnLayout::Of(schema);
   if (described.layout.empty() || described.layout == own.bytes()) {
-    return ReadByPosition(schema, described.value, value, has_unknown);
+    return ReadByPosition(schema, described.value, value, has_unknown, EqualKeys::kRefused);
   }
   const StatusOr<TranslationPtr> translation = own.From(described.layout);
   if (!translation.ok()) return translation.status();
@@ -404,7 +431,7 @@ Status ReadByPosition(const Schema& schema, std::string_view bytes, void* value,
   Status applied = (*translation)->Apply(described.value, &translated, &dropped);
   if (!applied.ok()) return applied;
   if (has_unknown != nullptr) *has_unknown = dropped;
-  return ReadByPosition(schema, translated, value, has_unknown);
+  return ReadByPosition(schema, translated, value, has_unknown, EqualKeys::kRefused);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "codec/count_elements.h"
 #include "codec/wire_format.h"
 #include "codec/wire_time.h"
 #include "quern/runtime/internal/schema.h"
@@ -35,8 +36,15 @@ class ValueWriter {
 
   char* Fields(const Schema& schema, const void* value, char* at);
 
+  size_t CountElements(const Schema& container, const void* value) {
+    container.write(value, *this);
+    return counted_;
+  }
+
   void Element(const void* value) {
-    if (!packs_) {
+    if (element_ == nullptr) [[unlikely]] {
+      ++counted_;
+    } else if (!packs_) {
       at_ = Field(*element_, value, number_, at_);
     } else if (IsInteger(element_->kind)) {
       at_ = Room(Varint(LoadInteger(element_->kind, value), at_));
@@ -203,7 +211,8 @@ class ValueWriter {
   Status* first_error_ = nullptr;
   // Used while a container passes its elements to Element().
   char* at_ = nullptr;
-  const Schema* element_ = nullptr;
+  const Schema* element_ = nullptr;  // null if they are only counted
+  size_t counted_ = 0;
   uint32_t number_ = 0;
   bool packs_ = false;
   std::unique_ptr<char[]> large_;
@@ -377,6 +386,10 @@ Status ReadBackParts(const Schema& schema, const void* value) {
   writer.ReadBackInto(&first_error);
   writer.Fields(schema, value, writer.end());
   return first_error;
+}
+
+size_t CountElements(const Schema& container, const void* value) {
+  return ValueWriter().CountElements(container, value);
 }
 
 Status NestedTooDeeply() {

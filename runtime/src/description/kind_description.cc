@@ -243,6 +243,8 @@ std::vector<std::string> KindDescription::RefusalsOf(const KindRelease& release)
   std::set<std::string> texts;
   if (const Status admitted = Admits(release); !admitted.ok())
     texts.insert(absl::StrCat("its state: ", admitted.message()));
+  if (const Status sign = CheckSignOfEvents(*this, release); !sign.ok())
+    texts.insert(absl::StrCat("the event int64, if one ", sign.message()));
   for (const KindRelease& other : releases) {
     const bool is_migrated = release.migrates && other.schema_version < release.schema_version;
     const bool is_rebuilt = release.is_journal && other.schema_version < release.schema_version;

@@ -12,6 +12,7 @@ namespace {
 
 // It is stored only as a sign. The other sign is kInteger.
 constexpr ValueSort kUnsignedSort{5};
+constexpr std::string_view kSignedEvents = "events";  // no part and no version has this name
 
 std::string NameOfSign(std::string_view part) { return std::string("\177").append(part); }
 std::string NameOfSign(uint32_t version) { return NameOfSign(std::to_string(version)); }
@@ -41,6 +42,10 @@ void NoteSignOfMap(KindRelease& release, std::string_view part, bool is_signed) 
   release.maps[NameOfSign(part)] = is_signed ? ValueSort::kInteger : kUnsignedSort;
 }
 
+void NoteSignOfEvents(KindRelease& release, Sign sign) {
+  if (sign.has_value()) NoteSignOfMap(release, kSignedEvents, sign == kSignOfSigned);
+}
+
 Status CheckSignOfState(const KindDescription& kind, const KindRelease& release, uint32_t version,
                         std::string_view bytes) {
   if (release.sort != ValueSort::kInteger || !DependsOnSign(bytes)) return absl::OkStatus();
@@ -53,6 +58,18 @@ Status CheckSignOfEntry(const KindDescription& kind, const KindRelease& release,
   if (!DependsOnSign(bytes)) return absl::OkStatus();
   const std::string name = NameOfSign(part);
   return CompareSigns(kind, name, release, name, "add a map with another name");
+}
+
+Status CheckSignOfEvent(const KindDescription& kind, Sign own, std::string_view bytes) {
+  if (!SignBeside(own, bytes).has_value()) return absl::OkStatus();
+  KindRelease release;
+  NoteSignOfEvents(release, own);
+  return CheckSignOfEvents(kind, release);
+}
+
+Status CheckSignOfEvents(const KindDescription& kind, const KindRelease& release) {
+  const std::string name = NameOfSign(kSignedEvents);
+  return CompareSigns(kind, name, release, name, "record such numbers in a struct");
 }
 
 }  // namespace quern::internal

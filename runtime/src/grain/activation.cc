@@ -13,6 +13,7 @@
 #include "grain/grain_lock.h"
 #include "grain/handler_chain.h"
 #include "grain/hazard_pointers.h"
+#include "grain/trial.h"
 #include "grain/unhandled_message.h"
 #include "grain/wake_state.h"
 #include "messaging/call_chain.h"
@@ -229,10 +230,18 @@ TurnResult Activation::OnSignals(Turn& turn, uint32_t bits) {
   const bool awaits_tick =
       kind_->options.ticks_keep_active && timers != nullptr && timers->HasSingleTickAhead(now);
   const bool idle = !waited && !awaits_tick && idleness_.IsIdle(now);
-  return store_turn_.MayEnd(idle, kIdleSignal) ? End(turn, Status()) : TurnResult::kContinue;
+  const bool shed = !idle && !waited && Shedder::Ends(*this, turn, now);
+  if (!store_turn_.MayEnd(idle || shed, kIdleSignal)) return TurnResult::kContinue;
+  if (shed) services().grain_host().memory().NoteShed();
+  return End(turn, Status());
 }
 
 TurnResult Activation::Activate(Turn& turn, bool may_wait) {
+  MemoryBound& memory = services().grain_host().memory();
+  const auto room = may_wait ? memory.Admit(*this, turn) : StoreTurn::Verdict::kBegin;
+  if (room == StoreTurn::Verdict::kWait) return TurnResult::kContinue;
+  if (room == StoreTurn::Verdict::kGiveWay)
+    return End(turn, memory.gate().Refusal(grain_id()), /*gives_way=*/true);
   const auto verdict = may_wait ? store_turn_.BeforeActivation(turn) : StoreTurn::Verdict::kBegin;
   if (verdict == StoreTurn::Verdict::kWait) return TurnResult::kContinue;
   if (verdict == StoreTurn::Verdict::kGiveWay) {
@@ -250,6 +259,7 @@ TurnResult Activation::Activate(Turn& turn, bool may_wait) {
   idleness_.Watch(*turn.worker, *this, kIdleSignal);
   store_turn_.OnActivated(turn.worker->now());
   tenure_.NoteActive(idleness_.last_active());
+  AdoptGuard(services().grain_host().kept_guards().Take(grain_id(), turn.worker->now()));
   owner_->OnActivated(*this);
   return TurnResult::kContinue;
 }
@@ -305,7 +315,8 @@ TurnResult Activation::OnMessage(Turn& turn, Envelope* envelope) {
     return TurnResult::kContinue;
   }
   if (store_turn_.paces_messages() && !deactivation_.begun() &&
-      !store_turn_.MayHandle(turn, *envelope, message)) {
+      !store_turn_.MayHandle(turn, *envelope, message,
+                             kind_->store_users.load(std::memory_order_relaxed))) {
     PushFront(Detach(turn, envelope));
     return TurnResult::kContinue;
   }
@@ -353,8 +364,26 @@ void Activation::Reject(Turn& turn, Envelope* envelope, bool fenced) {
 [[gnu::noinline]] MailboxCell::Failed Activation::RunCounted(Turn& turn, Envelope* envelope,
                                                              Thunk thunk, CountedCall call,
                                                              bool for_state) {
+  if (object_.trials_left() != 0 && !for_state && IsRepeatedAfterCrash(*envelope)) [[unlikely]]
+    return RunAsTrial(turn, envelope, thunk, call);
   const auto run = [&](CountedCall& first) { return RunWrapped(turn, envelope, first); };
   return HandlerChain(*this, thunk, call, for_state).Run(turn, *envelope, run);
+}
+
+// The lease may end while the trial is being stored.
+[[gnu::cold]] MailboxCell::Failed Activation::RunAsTrial(Turn& turn, Envelope* envelope,
+                                                         Thunk thunk, const CountedCall& call) {
+  const uint8_t left = std::exchange(object_.trials_left(), 0);
+  const auto trial = Trial::Begin(*this, turn, envelope->signature->message_name);
+  Failed why;
+  if (MayServe()) {
+    why = RunCounted(turn, envelope, thunk, call, /*for_state=*/false);
+  } else {
+    Reject(turn, envelope, /*fenced=*/true);
+  }
+  if (trial != nullptr) trial->End();
+  object_.trials_left() = left - 1;
+  return why;
 }
 
 MailboxCell::Failed Activation::RunWrapped(Turn& turn, Envelope* envelope, CountedCall& call) {
@@ -465,6 +494,9 @@ TurnResult Activation::End(Turn& turn, Status why, bool gives_way) {
   if (!gives_way) tenure_.NoteEnded(end.why);
   end.refused_by_grain = object_.refused();
   end.gave_way = gives_way;
+  if (OverloadGuardPtr guard = ReleaseGuard(*turn.worker)) {
+    services().grain_host().kept_guards().Put(grain_id(), std::move(guard), turn.worker->now());
+  }
   CellPtr<GrainProxyCell> proxy;
   Close(turn, [&](Envelope* envelope) {
     // A tick belongs to this activation only. Routing it again would reactivate the grain.

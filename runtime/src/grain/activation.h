@@ -99,6 +99,11 @@ class Activation final : public MailboxCell {
   void EndSoon();
   // Implements MoveGrainWhenQuiet(). Thread-safe.
   void MoveWhenQuiet() { Signal(kMoveSignal); }
+  // Ends the activation as for idleness, unless it is busy or was active after that time. Thread-safe.
+  void Shed(Time last_active) {
+    idleness_.AskToEnd(last_active);
+    Signal(kIdleSignal);
+  }
   // Accepts no more messages, begins no more handlers and refuses saves, while one of its handlers may
   // still run. Returns what the owner needs to replace it. Thread-safe.
   ActivationEnd Abandon();
@@ -114,6 +119,7 @@ class Activation final : public MailboxCell {
   ActivationState state() const { return tenure_.state(); }
   GrainInfo Info() const;
   AcceptanceGate& acceptance() { return acceptance_; }
+  Idleness& idleness() { return idleness_; }
   StoreTurn& store_turn() { return store_turn_; }
 
   // As those of Tenure.
@@ -189,6 +195,7 @@ class Activation final : public MailboxCell {
   void Reject(Turn& turn, Envelope* envelope, bool fenced);
   // Runs any message but a tell that is neither timed nor filtered.
   Failed RunCounted(Turn& turn, Envelope* envelope, Thunk thunk, CountedCall call, bool for_state);
+  Failed RunAsTrial(Turn& turn, Envelope* envelope, Thunk thunk, const CountedCall& call);
   Failed RunWrapped(Turn& turn, Envelope* envelope, CountedCall& call);
   // `envelope` may have been freed.
   void NoteHandlerEnd(Turn& turn, const Envelope* envelope, bool is_programs, bool has_thrown);

@@ -22,6 +22,8 @@
 #include <absl/synchronization/mutex.h>
 
 #include "grain/activation.h"
+#include "quern/runtime/internal/shrinking.h"
+#include "scheduler/system_hooks.h"
 
 namespace quern::internal {
 
@@ -83,6 +85,7 @@ class ActivationTable {
     // Removes the entry and returns it.
     Entry Remove(const GrainKey& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
       auto node = entries.extract(key);
+      ShrinkIfSparse(entries);
       return std::move(node.mapped());
     }
 
@@ -122,6 +125,25 @@ class ActivationTable {
     for (const Shard& shard : shards_) {
       absl::MutexLock lock(&shard.mutex);
       for (const auto& activation : shard.abandoned) visit(activation);
+    }
+  }
+
+  // Implements GrainHost::Inject().
+  void Inject(StepFault fault) {
+    for (Shard& shard : shards_) {
+      absl::MutexLock lock(&shard.mutex);
+      for (auto& [key, entry] : shard.entries) {
+        if (fault == StepFault::kForgetActivation &&
+            entry.activation->state() != ActivationState::kActivating) {
+          // Leaked on purpose: the activation continues to run.
+          shard.Remove(key).activation.release();
+          return;
+        }
+        if (fault == StepFault::kLoseWaiting && entry.next != nullptr &&
+            !entry.next->messages.empty()) {
+          return entry.next->messages.pop_back();
+        }
+      }
     }
   }
 

@@ -4,8 +4,11 @@
 #include <utility>
 
 #include "grain/store_call.h"
+#include "quern/runtime/internal/found_eager_notes.h"
 #include "quern/runtime/internal/named_kind.h"
+#include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
+#include "quern/runtime/system.h"
 
 namespace quern::internal {
 namespace {
@@ -21,6 +24,8 @@ StatusOr<StateClaim> SetEagerNote(Activation& activation, bool exists) {
   });
   if (!note.ok()) return note.status();
   if (note->exists == exists) return note->claim;
+  // A successor may only have read the note, so the claim does not show that there is none.
+  if (!exists && !activation.MayServe()) return activation.FencedError(activation.Path());
   return AwaitStore<StateClaim>(activation, timeout, [&](auto done) {
     if (!exists) return store.Clear(note->claim, timeout, std::move(done));
     store.Save(note->claim, {.data = {}, .schema_version = 1, .marks = {}}, timeout,
@@ -31,6 +36,11 @@ StatusOr<StateClaim> SetEagerNote(Activation& activation, bool exists) {
 }  // namespace
 
 Status WriteEagerNote(Activation& activation) {
+  System* const system = SystemOf(activation);
+  if (system != nullptr &&
+      system->Service<FoundEagerNotes>().Take(activation.grain_id(), activation.epoch())) {
+    return absl::OkStatus();
+  }
   const Status written = SetEagerNote(activation, /*exists=*/true).status();
   if (absl::IsUnavailable(written) || absl::IsDeadlineExceeded(written)) {
     return WithReason(absl::UnavailableError(std::string(written.message())),
@@ -46,6 +56,9 @@ Status WriteEagerNote(Activation& activation) {
 
 void DeleteEagerNote(Activation& activation) {
   const StatusOr<StateClaim> cleared = SetEagerNote(activation, /*exists=*/false);
+  // The lease has ended during the deletion, which may have followed the read of a successor.
+  if (cleared.ok() && !activation.MayServe())
+    return SetEagerNote(activation, /*exists=*/true).IgnoreError();
   if (cleared.ok() && activation.services().retires_records().load(std::memory_order_relaxed)) {
     activation.services().options().state_store->Retire(*cleared);
   }

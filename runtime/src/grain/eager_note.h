@@ -1,6 +1,6 @@
 // The note of an eager grain is an empty record in the system's state store, which says that the grain has
 // to return. Unlike the lists in the control plane, it is in each backup and outlives an embedded cluster.
-// It is written under the epoch of the activation, so a stale one cannot delete it.
+// An activation deletes it under its epoch, and only while it has its lease.
 //
 // Only on the activation's turn. Both functions suspend.
 

@@ -151,6 +151,8 @@ TellResult GrainHost::RouteLocal(const GrainId& id, RemoteMessage message,
       if (entry == nullptr) {
         // Queue the message first, so that an activation that fails at once answers it.
         refused = CheckNotJoining(services_.lease(), id);
+        if (refused.ok()) refused = memory_.gate().CheckFirst(id, *message.get());
+        if (refused.ok()) refused = starvation_.Check(id, *message.get(), /*passes=*/1);
         if (refused.ok()) refused = Begin(shard, key, NextLocalEpoch(), {message.get()}).status();
         if (refused.ok()) {
           std::move(message).release();
@@ -205,6 +207,12 @@ GrainDelivery GrainHost::DeliverToGrain(const GrainId& id, const std::optional<E
     return {Outcome::kRefused, here, TellResult::kUnreachable};
   }
   if (expected.has_value() && *expected != here) return {Outcome::kStale, here};
+  // The directory names one activation, but the backlog of another node needs all workers.
+  if (activation->kind().options.stateless_workers > 0 && activation->acceptance().waiting() != 0 &&
+      !pools_.IsMoving()) [[unlikely]] {
+    const TellResult taken = pools_.Route(activation->kind(), id, std::move(message));
+    return {taken == TellResult::kAccepted ? Outcome::kAccepted : Outcome::kRefused, here, taken};
+  }
   if (direct == DirectDelivery::kAllowed) AllowDirect(*message.get(), activation);
   const std::optional<TellResult> taken = activation->Offer(message.get());
   if (!taken.has_value()) return {Outcome::kNotHere, here};
@@ -472,27 +480,10 @@ Status GrainHost::CloseBy(Time deadline) {
     stop_.Run(deadline);
     phase_.store(Phase::kClosed, std::memory_order_seq_cst);
     pools_.Close();
+    memory_.Stop();
     services_.grain_kinds().StopPacers();
   }
   return stop_.EndAll(deadline);
-}
-
-void GrainHost::Inject(StepFault fault) {
-  for (Shard& shard : table_.shards()) {
-    absl::MutexLock lock(&shard.mutex);
-    for (auto& [key, entry] : shard.entries) {
-      if (fault == StepFault::kForgetActivation &&
-          entry.activation->state() != ActivationState::kActivating) {
-        // Leaked on purpose: the activation continues to run.
-        shard.Remove(key).activation.release();
-        return;
-      }
-      if (fault == StepFault::kLoseWaiting && entry.next != nullptr &&
-          !entry.next->messages.empty()) {
-        return entry.next->messages.pop_back();
-      }
-    }
-  }
 }
 
 }  // namespace quern::internal

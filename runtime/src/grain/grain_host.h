@@ -18,10 +18,13 @@
 #include "grain/activation_table.h"
 #include "grain/grain_stop.h"
 #include "grain/hazard_pointers.h"
+#include "grain/kept_guards.h"
 #include "grain/last_saves.h"
 #include "grain/leaving_waits.h"
 #include "grain/live_cells.h"
 #include "grain/mass_end.h"
+#include "grain/memory_bound.h"
+#include "grain/starvation_gate.h"
 #include "grain/worker_pools.h"
 #include "network/epoch_guard.h"
 
@@ -51,6 +54,9 @@ class GrainHost final : private ActivationOwner {
   // The waits between activations that are ending.
   LeavingWaits& leaving_waits() { return leaving_waits_; }
   MassEndState& mass_ends() { return mass_ends_; }
+  MemoryBound& memory() { return memory_; }
+  KeptGuards& kept_guards() { return kept_guards_; }
+  StarvationGate& starvation() { return starvation_; }
   LastSaves& last_saves() { return last_saves_; }
 
   void Activate(const GrainId& id, const Epoch& epoch,
@@ -97,7 +103,7 @@ class GrainHost final : private ActivationOwner {
 
   // Does what the bug `fault` would do to the first grain that it can affect, for tests that show
   // that such bugs are found. No effect for faults of other parts.
-  void Inject(StepFault fault);
+  void Inject(StepFault fault) { table_.Inject(fault); }
 
  private:
   using Shard = ActivationTable::Shard;
@@ -143,6 +149,9 @@ class GrainHost final : private ActivationOwner {
   LeavingWaits leaving_waits_;
   MassEndState mass_ends_;
   LastSaves last_saves_;
+  StarvationGate starvation_{services_};
+  KeptGuards kept_guards_;
+  MemoryBound memory_{{services_, table_, pools_, live_, ended_}};
 };
 
 }  // namespace quern::internal

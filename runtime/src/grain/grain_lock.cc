@@ -7,6 +7,7 @@
 #include "grain/locked_call.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/context.h"
+#include "scheduler/worker.h"
 
 namespace quern::internal {
 namespace {
@@ -14,8 +15,20 @@ namespace {
 // So many waiting messages return their credit, because the transaction may need it for its own.
 constexpr size_t kAsideWithoutCreditMax = 1 << 16;
 
-bool IsLockRequest(const Envelope& envelope) {
-  return envelope.signature == &kSignature<transaction::Locked(transaction::Lock)>;
+// A larger snapshot travels in parts of this size.
+constexpr size_t kSnapshotPartBytes = 1 << 20;
+constexpr size_t kEntryOverheadBytes = 32;
+
+size_t RoughSizeOf(const StateSnapshot& snapshot) {
+  size_t bytes = snapshot.data.size() + snapshot.json.size();
+  for (const auto& mark : snapshot.marks) bytes += kEntryOverheadBytes + mark.first.size();
+  for (const StoredEvent& event : snapshot.events)
+    bytes += kEntryOverheadBytes + event.type.size() + event.data.size() + event.json.size();
+  if (!snapshot.rows.has_value()) return bytes;
+  for (const StoredRow& row : snapshot.rows->changes)
+    bytes +=
+        kEntryOverheadBytes + row.part.size() + row.key.size() + (row.data ? row.data->size() : 0);
+  return bytes;
 }
 
 }  // namespace
@@ -43,10 +56,17 @@ Thunk GrainLock::HandlerOf(const Envelope& envelope) {
 }
 
 bool GrainLock::SetsAside(Turn& turn, Envelope* envelope) {
-  if (!IsLockRequest(*envelope) && HandlerOf(*envelope) != nullptr) return false;
+  const bool is_request = IsLockRequest(*envelope);
+  if (!is_request && HandlerOf(*envelope) != nullptr) return false;
+  if (Status fits = envelope->is_ask() ? aside_.Admit(*envelope, turn.worker->now()) : Status();
+      !fits.ok()) {
+    DropEnvelope(envelope, std::move(fits));
+    activation_.acceptance().NoteHandled();
+    return true;
+  }
   EnvelopeExtra* const extra = FindExtra(*envelope);
   if (extra != nullptr && aside_.size() < kAsideWithoutCreditMax) extra->credit = {};
-  aside_.push_back(activation_.Detach(turn, envelope));
+  aside_.Add(activation_.Detach(turn, envelope));
   return true;
 }
 
@@ -64,6 +84,9 @@ StatusOr<transaction::Locked> GrainLock::On(const transaction::Lock& lock, Conte
     return begun;
   }
   id_ = lock.id;
+  ticket_ = lock.Ticket();
+  since_ = context.turn().worker->ReadClock();
+  aside_.NoteGranted(since_);
   until_ = TimeAfter(context.turn().deadline, lock.beyond);
   timer_.reset(CellTimer::Arm(*context.turn().worker, until_,
                               CellPtr<Runnable>::Share(&activation_), signal_));
@@ -81,19 +104,31 @@ StatusOr<transaction::Called> GrainLock::On(const transaction::Call& call, Conte
 
 StatusOr<transaction::Prepared> GrainLock::On(const transaction::Prepare& prepare, Context&) {
   if (!IsHeldBy(prepare.id)) return Lost();
-  StatusOr<StateSnapshot> snapshot = transaction_->Prepare();
-  if (!snapshot.ok()) return snapshot.status();
-  return transaction::Prepared{*std::move(snapshot), transaction_->must_wait()};
+  if (parts_.empty()) {
+    StatusOr<StateSnapshot> snapshot = transaction_->Prepare();
+    if (!snapshot.ok()) return snapshot.status();
+    if (!prepare.takes_parts || RoughSizeOf(*snapshot) <= kSnapshotPartBytes)
+      return transaction::Prepared{*std::move(snapshot), transaction_->must_wait()};
+    Codec<StateSnapshot>::Encode(*snapshot, &parts_);
+  }
+  if (prepare.offset >= parts_.size()) return absl::InvalidArgumentError("there is no such part");
+  return transaction::Prepared{.must_wait = transaction_->must_wait(),
+                               .part = parts_.substr(prepare.offset, kSnapshotPartBytes),
+                               .size = parts_.size()};
 }
 
-Status GrainLock::On(const transaction::Release& release, Context&) {
+Status GrainLock::On(const transaction::Release& release, Context& context) {
   if (!IsHeldBy(release.id)) {
-    for (Envelope* waiting : aside_) {
-      if (IsLockRequest(*waiting) &&
-          static_cast<transaction::Lock*>(waiting->message())->id == release.id)
-        FailAsk(waiting, Lost());
-    }
-  } else if (release.outcome == transaction::Outcome::kCommitted) {
+    aside_.Withdraw(release.id, Lost());
+    return absl::OkStatus();
+  }
+  const Time now = context.turn().worker->ReadClock();
+  // A hold that its deadline has cut short would lower the estimate, and so admit more that are late.
+  const bool is_cut_short =
+      release.outcome != transaction::Outcome::kCommitted && until_ - now < (now - since_) / 8;
+  aside_.NoteHeld(ticket_, is_cut_short ? std::nullopt : std::optional(now - since_),
+                  release.begins_again);
+  if (release.outcome == transaction::Outcome::kCommitted) {
     transaction_->Confirm(release.revision);
     Unlock();
   } else if (release.outcome == transaction::Outcome::kAborted) {
@@ -125,8 +160,8 @@ Status GrainLock::Lost() {
 void GrainLock::Unlock() {
   transaction_.reset();
   timer_.reset();
-  activation_.TakeBack(aside_);
-  aside_.clear();
+  std::string().swap(parts_);
+  activation_.TakeBack(aside_.Take(activation_.services().clock().Now()));
   if (deferred_ != 0) activation_.Signal(std::exchange(deferred_, 0));
 }
 

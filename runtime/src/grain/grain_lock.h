@@ -8,9 +8,10 @@
 
 #include <cstdint>
 #include <optional>
-#include <vector>
+#include <string>
 
 #include "grain/lock_messages.h"
+#include "grain/lock_queue.h"
 #include "quern/runtime/internal/handler_table.h"
 #include "record/record_transaction.h"
 #include "timer/cell_timer.h"
@@ -29,7 +30,7 @@ class GrainLock {
 
   bool is_held() const { return transaction_.has_value(); }
 
-  // Takes the message out of the mailbox and returns true, if it has to wait for the lock.
+  // Takes the message out of the mailbox and returns true, if it has to wait for the lock or is refused.
   bool SetsAside(Turn& turn, Envelope* envelope);
   // Keeps these signals until the lock ends.
   void Defer(uint32_t signals) { deferred_ |= signals; }
@@ -54,10 +55,13 @@ class GrainLock {
   const uint32_t signal_;
   uint32_t deferred_ = 0;
   uint64_t id_ = 0;
+  uint64_t ticket_ = 0;
+  Time since_;
   Time until_;
   CellTimerPtr timer_;
   std::optional<RecordTransaction> transaction_;
-  std::vector<Envelope*> aside_;
+  std::string parts_;  // the encoded snapshot, if it is large
+  LockQueue aside_;
 };
 
 }  // namespace quern::internal

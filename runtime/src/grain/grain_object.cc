@@ -17,6 +17,7 @@
 #include "grain/record_write.h"
 #include "grain/store_call.h"
 #include "grain/store_limits.h"
+#include "grain/trial.h"
 #include "messaging/handler_error.h"
 #include "quern/runtime/internal/home_gate.h"
 #include "quern/runtime/limits.h"
@@ -106,9 +107,10 @@ Status GrainObject::Activate(Turn& turn) {
   ActivationLimit limit(turn, options.activate_timeout);
   support::Backoff backoff(kRestartBackoffMin, kRestartBackoffMax);
   for (int tries = 1;; ++tries) {
-    const Status activated = TryToActivate(turn, limit.until());
+    const Status activated = TryUnlessQuarantined(turn, limit.until());
     if (activated.ok()) break;
-    const bool last = tries == options.activate_tries || !MayPass(activated.code());
+    const bool last = tries == options.activate_tries || !MayPass(activated.code()) ||
+                      !CheckQuarantine(activation_).ok();
     if (!last && !limit.passed()) {
       Destroy();
       Waiter waiter;
@@ -139,6 +141,19 @@ Status GrainObject::KeepEager() {
   const std::shared_ptr<NameKeeper> keeper = KeeperOf(activation_);
   has_eager_note_ = listed.value_or(false) && keeper != nullptr && keeper->ReadsStateStore();
   return has_eager_note_ ? WriteEagerNote(activation_) : listed.status();
+}
+
+// The grain of a name is Quern's own, and refuses to start its actor instead.
+Status GrainObject::TryUnlessQuarantined(Turn& turn, Time until) {
+  if (!IsProgramKind(activation_.grain_id().kind)) return TryToActivate(turn, until);
+  if (Status free = CheckQuarantine(activation_); !free.ok()) return free;
+  const std::shared_ptr<Trial> trial = Trial::Begin(activation_, turn, "");
+  if (trial == nullptr) return TryToActivate(turn, until);
+  Status activated = CheckQuarantine(activation_);  // the node may just have counted a loss
+  if (activated.ok()) activated = TryToActivate(turn, until);
+  trial->End();
+  trials_left_ = HoldsTrials(activation_) ? kTrialsPerActivation : 0;
+  return activated;
 }
 
 Status GrainObject::TryToActivate(Turn& turn, Time until) {

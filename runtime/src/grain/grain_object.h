@@ -35,7 +35,7 @@ class GrainObject final : public RecordHost {
   // Makes the grain active. Tries again, each time with a new object and after a longer pause, as
   // often and as long as the options of the kind allow. Suspends.
   //   DEADLINE_EXCEEDED    the activate_timeout has passed
-  //   UNAVAILABLE          the node has no valid lease
+  //   UNAVAILABLE          the node has no valid lease, or the grain is in quarantine
   //   FAILED_PRECONDITION  this program cannot host the grain
   // Otherwise fails with the error of the last try.
   Status Activate(Turn& turn);
@@ -87,10 +87,15 @@ class GrainObject final : public RecordHost {
   void NoteInStore(bool in_store) { in_store_.store(in_store, std::memory_order_relaxed); }
   bool in_store() const { return in_store_.load(std::memory_order_relaxed); }
 
+  // The number of further messages that run as a Trial, if they are repeated after a crash.
+  uint8_t& trials_left() { return trials_left_; }
+
   // Returns true if OnActivate returned an error or threw.
   bool refused() const { return refused_; }
 
  private:
+  // Acts as TryToActivate(), unless the grain is in quarantine.
+  Status TryUnlessQuarantined(Turn& turn, Time until);
   // Tries once. Asks made by OnActivate expire at `until`.
   Status TryToActivate(Turn& turn, Time until);
   Status Construct(Turn& turn);
@@ -111,6 +116,7 @@ class GrainObject final : public RecordHost {
   bool refused_ = false;
   bool has_maps_ = false;
   bool has_eager_note_ = false;
+  uint8_t trials_left_ = 0;
   std::atomic<bool> in_store_{false};
   std::atomic<bool> sets_unique_{false};  // the fiber of held saves reads it
 };

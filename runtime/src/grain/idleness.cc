@@ -45,7 +45,7 @@ class IdleTimer final : public CellTimer {
 void Idleness::Watch(Worker& worker, Runnable& cell, uint32_t signal) {
   StopWatching();
   SetLastActive(worker.now());
-  if (timeout_ != kNeverIdle) timer_ = new IdleTimer(worker, cell, signal, *this, timeout_);
+  if (timeout() != kNeverIdle) timer_ = new IdleTimer(worker, cell, signal, *this, timeout());
 }
 
 void Idleness::StopWatching() {
@@ -57,7 +57,7 @@ bool Idleness::IsIdle(Time now) {
     SetLastActive(now);
     return false;
   }
-  return now - last_active() >= timeout_;
+  return now - last_active() >= timeout();
 }
 
 }  // namespace quern::internal

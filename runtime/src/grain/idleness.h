@@ -10,7 +10,7 @@
 //   if (idleness.IsIdle(worker.now())) ...              // after kIdleSignal
 //   idleness.StopWatching();                            // it ends
 //
-// last_active() and open_work() are thread-safe. Everything else may be called only on the
+// The accessors and AskToEnd() are thread-safe. Everything else may be called only on the
 // activation's turns, which may run on any worker.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_IDLENESS_H_
@@ -34,7 +34,8 @@ class Idleness {
   explicit Idleness(Duration timeout) : timeout_(timeout) {}
 
   // Applies from the next call of Watch().
-  void SetTimeout(Duration timeout) { timeout_ = timeout; }
+  void SetTimeout(Duration timeout) { timeout_.store(timeout, std::memory_order_relaxed); }
+  Duration timeout() const { return timeout_.load(std::memory_order_relaxed); }
 
   // Counts the time from now on. Sends `signal` to `cell` each time it seems to be idle. Replaces
   // the previous watch.
@@ -60,6 +61,11 @@ class Idleness {
 
   // Returns the time at which the last handler ended.
   Time last_active() const { return Time(Duration(last_active_.load(std::memory_order_relaxed))); }
+  // Notes that a Shedder wants the activation to end, unless it has been active after `last_active`.
+  void AskToEnd(Time last_active) { asked_at_.store(last_active, std::memory_order_relaxed); }
+  bool is_asked_to_end() const {
+    return asked_at_.load(std::memory_order_relaxed) == last_active();
+  }
   OpenWork& open_work() { return open_work_; }
 
  private:
@@ -68,7 +74,8 @@ class Idleness {
   }
 
   std::atomic<int64_t> last_active_{0};
-  Duration timeout_;
+  std::atomic<Time> asked_at_{kNever};
+  std::atomic<Duration> timeout_;
   IdleTimer* timer_ = nullptr;
   OpenWork open_work_;
   bool ran_message_ = false;  // true if a handler ran in this turn

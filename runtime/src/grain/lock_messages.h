@@ -15,8 +15,11 @@
 namespace quern::transaction {
 
 struct Lock {
-  uint64_t id = 0;       // random, and new for each attempt
-  Duration beyond = {};  // the lock ends this long after the deadline of this ask
+  uint64_t id = 0;        // random, and new for each attempt
+  Duration beyond = {};   // the lock ends this long after the deadline of this ask
+  uint64_t first_id = 0;  // of the first attempt, if this is a later one
+
+  uint64_t Ticket() const { return first_id == 0 ? id : first_id; }
 };
 struct Locked {
   Epoch epoch = {};
@@ -41,12 +44,17 @@ struct Called {
   bool has_sent = false;
 };
 
+// A snapshot that might exceed the size of a message is encoded, and fetched in parts.
 struct Prepare {
   uint64_t id = 0;
+  bool takes_parts = false;
+  uint64_t offset = 0;
 };
 struct Prepared {
   StateSnapshot snapshot = {};
   bool must_wait = false;
+  std::string part = {};
+  uint64_t size = 0;  // of all parts, or 0
 };
 
 enum class Outcome : uint8_t { kUnknown, kAborted, kCommitted };
@@ -54,6 +62,8 @@ struct Release {
   uint64_t id = 0;
   Outcome outcome = Outcome::kUnknown;
   uint64_t revision = 0;
+  bool begins_again = false;
+  bool was_granted = false;  // otherwise it must follow the request for the lock
 };
 
 struct LockApi : Protocol<Locked(Lock), Called(Call), Prepared(Prepare), void(Release)> {

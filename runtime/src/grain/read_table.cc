@@ -49,10 +49,13 @@ ReadTable::Ended ReadTable::End(const Key& key, Reply reply, Outcome outcome, Ti
   auto& [read, entry] = *grain.entries.find(key.read);
   Flight flight = *std::exchange(entry.flight, std::nullopt);
   Ended ended;
+  // A search or a busy grain also refuses a request because its time is short.
+  const auto tries_again = [&](const Reader& reader) {
+    if (outcome == Outcome::kAnswered || reader.deadline <= flight.deadline) return false;
+    return outcome == Outcome::kTimedOut || (reader.deadline - now) / 2 > flight.deadline - now;
+  };
   for (const Reader& reader : flight.readers)
-    (outcome == Outcome::kTimedOut && reader.deadline > flight.deadline ? entry.waiting
-                                                                        : ended.readers)
-        .push_back(reader);
+    (tries_again(reader) ? entry.waiting : ended.readers).push_back(reader);
   if (outcome == Outcome::kAnswered) DropReply(entry);
   if (reply != nullptr && flight.is_current && reply->size() <= kLocalReadBytesMax) {
     entry.reply = std::move(reply);

@@ -50,15 +50,15 @@ RecordWrite::RecordWrite(Activation& activation, const StateClaim& claim, StateS
 }
 
 StatusOr<StateClaim> RecordWrite::Await() {
-  if (!call_.has_value()) return refused_;
-  StatusOr<StateClaim> written = call_->Await();
+  StatusOr<StateClaim> written = call_.has_value() ? call_->Await() : refused_;
   if (written.ok()) {
-    if (Status in_time = CheckMirroredInTime(activation_, *written); !in_time.ok()) return in_time;
+    if (Status in_time = CheckMirroredInTime(activation_, *written); !in_time.ok())
+      written = std::move(in_time);
   } else if (const Status& error = written.status();
              absl::IsInvalidArgument(error) && marks_bytes_ >= kNotableMarksBytes) {
-    return Reworded(
-        error, absl::StrCat(error.message(), "; its ", marks_, " marks take about ", marks_bytes_,
-                            " bytes, and set_mark(source, 0) removes one"));
+    written =
+        Reworded(error, absl::StrCat(error.message(), "; its ", marks_, " marks take about ",
+                                     marks_bytes_, " bytes, and set_mark(source, 0) removes one"));
   }
   return written;
 }

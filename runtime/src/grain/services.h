@@ -17,6 +17,7 @@ namespace quern::internal {
 
 class GrainHost;
 class LocalReads;
+class Quarantine;
 class StoreUpgrade;
 
 class GrainServices : public NetworkServices {
@@ -27,6 +28,10 @@ class GrainServices : public NetworkServices {
   GrainHost& grain_host() const { return *grain_host_; }
   StoreUpgrade& store_upgrade() const { return *store_upgrade_; }
   LocalReads& local_reads() const { return *local_reads_; }
+
+  // Returns null unless a node keeps the notes of crashes. Async-signal-safe.
+  Quarantine* quarantine() const { return quarantine_.load(std::memory_order_acquire); }
+  void SetQuarantine(Quarantine* quarantine) { quarantine_ = quarantine; }
 
   // A Bloom filter of the kinds that were asked with a maximum age. It serves the Refs whose Api has no read.
   void NoteReadKind(std::string_view kind) {
@@ -58,6 +63,7 @@ class GrainServices : public NetworkServices {
   mutable StoreCounts store_counts_;
   std::unique_ptr<GrainHost> grain_host_;
   std::shared_ptr<StoreUpgrade> store_upgrade_;  // shared with its callbacks
+  std::atomic<Quarantine*> quarantine_ = nullptr;
 };
 
 }  // namespace quern::internal

@@ -57,7 +57,6 @@ class StoreCall {
     const Time now = activation_.services().clock().Now();
     activation_.object().NoteInStore(false);
     activation_.services().store_counts().End(status, now - begun_);
-    activation_.store_turn().NoteCall(now - begun_);
     if (!sent_.ok()) return;
     const bool answered =
         status.ok() || !(absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status));

@@ -19,10 +19,6 @@ constexpr Duration kFreshFor = std::chrono::seconds(1);
 // Asks are refused up to this share of the wait early, so that a long mailbox is not read for each.
 constexpr int kRefusalSlackShare = 32;
 
-// The bits of GrainKind::store_users.
-constexpr uint64_t kAnyStoreUser = uint64_t{1} << 63;
-uint64_t StoreUserBit(size_t message) { return uint64_t{1} << (message % 63); }
-
 // Quern's own grains, such as the shards of schedules, do the work of handlers that have begun.
 bool TakesTurns(const GrainKind& kind) { return !kind.kind.starts_with("quern."); }
 
@@ -54,23 +50,6 @@ bool StoreTurn::KindUsesStore() const {
   return activation_.kind().store_users.load(std::memory_order_relaxed) != 0;
 }
 
-void StoreTurn::NoteCall(Duration took) {
-  // The fiber of the held saves runs beside the turns, and delays no message.
-  const Turn* const turn = CurrentTurn();
-  if (turn == nullptr || turn->cell != &activation_ || turn->in_group ||
-      turn->envelope == nullptr) {
-    return;
-  }
-  const AcceptanceGate& accepted = activation_.acceptance();
-  if (delay_ == Duration::zero() || accepted.LeftBefore(delayed_mark_) <= 1) {
-    delayed_mark_ = accepted.Mark();
-    delay_ = Duration::zero();
-  }
-  // One stall does not predict the next call.
-  last_call_ = std::min(took, 2 * last_call_ + StoreWindow::kQuick);
-  delay_ += took;
-}
-
 // ---- Decisions
 
 StoreTurn::Verdict StoreTurn::BeforeActivation(Turn& turn) {
@@ -97,23 +76,13 @@ void StoreTurn::OnActivated(Time now) {
   if (has_ticket()) Cancel();
 }
 
-bool StoreTurn::MayHandle(Turn& turn, Envelope& envelope, size_t message) {
-  const Time fresh_until = std::exchange(fresh_until_, Time::min());
-  const uint64_t users = activation_.kind().store_users.load(std::memory_order_relaxed);
-  if ((users & StoreUserBit(message)) == 0) return true;
+bool StoreTurn::MayUseStore(Turn& turn, Envelope& envelope, Time fresh_until) {
   const AcceptanceGate& accepted = activation_.acceptance();
-  if (accepted.LeftBefore(delayed_mark_) == 0) delay_ = Duration::zero();
   const bool needs_turn =
       (has_ticket() || pacer_.busy()) && !(HasHeldSave() && accepted.LeftBefore(turn_mark_) > 0);
-  if (!needs_turn && (delay_ == Duration::zero() || !envelope.is_ask())) return true;
-  if (envelope.is_ask() && HasItsAnswer(envelope)) return true;
+  if (!needs_turn || (envelope.is_ask() && HasItsAnswer(envelope))) return true;
 
   const Time now = turn.worker->ReadClock();
-  if (!needs_turn) {
-    since_ = now;
-    if (LatestStart(envelope.ask().deadline) <= now) RefuseAsk(envelope);
-    return true;
-  }
   if (has_ticket() && ticket_.lane != Lane::kEnd) {
     return AwaitTurn(turn, envelope, ticket_.lane, now);
   }
@@ -212,9 +181,9 @@ void StoreTurn::Cancel() {
 
 Time StoreTurn::LatestStart(Time deadline) const {
   if (deadline == kNever) return kNever;
-  const Duration call = pacer_.busy() ? pacer_.latency() : last_call_;
+  const Duration call = pacer_.busy() ? pacer_.latency() : Duration::zero();
   const Time last = deadline - call - call / 2;
-  return last - std::clamp((last - since_ + delay_) / 4, Duration::zero(), kAskReserveMax);
+  return last - std::clamp((last - since_) / 4, Duration::zero(), kAskReserveMax);
 }
 
 void StoreTurn::RefuseAsk(Envelope& ask) const {

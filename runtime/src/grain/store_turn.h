@@ -10,6 +10,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 #include "cell/turn.h"
 #include "grain/store_pacer.h"
@@ -18,6 +19,12 @@
 namespace quern::internal {
 
 class Activation;
+
+// The bits of GrainKind::store_users.
+inline constexpr uint64_t kAnyStoreUser = uint64_t{1} << 63;
+constexpr uint64_t StoreUserBit(size_t message) {
+  return uint64_t{1} << (message < 63 ? message : message % 63);
+}
 
 class StoreTurn {
  public:
@@ -43,8 +50,12 @@ class StoreTurn {
   // Returns true if the next two functions must be called.
   bool paces_messages() const { return paces_messages_; }
   // Returns false if the message must return to the mailbox. An ask may be refused instead, and is then
-  // dropped like any that has its answer. `message` is the index of its handler.
-  bool MayHandle(Turn& turn, Envelope& envelope, size_t message);
+  // dropped like any that has its answer. `message` is the index of its handler, and `store_users` is that of the kind.
+  [[gnu::always_inline]] bool MayHandle(Turn& turn, Envelope& envelope, size_t message,
+                                        uint64_t store_users) {
+    const Time fresh_until = std::exchange(fresh_until_, Time::min());
+    return (store_users & StoreUserBit(message)) == 0 || MayUseStore(turn, envelope, fresh_until);
+  }
   void OnTurnEnd();
   // Returns true if the activation may end for idleness now. Otherwise it serves, and gets `signal` in
   // its turn.
@@ -52,14 +63,17 @@ class StoreTurn {
   // Gives up the ticket and the place.
   void Cancel();
 
+  // These let a MemoryGate wait in the same way. After ForgetAsks(), each new ask ends a wait.
+  void ForgetAsks() { first_deadline_ = kNever; }
+  void WaitUntil(Turn& turn, Time until);
+  uint32_t signal() const { return signal_; }
+
   // Notes an ask that enters the mailbox. Thread-safe.
   void NoteAsk(Time deadline) {
     if (deadline < first_deadline_.load(std::memory_order_relaxed)) NoteEarlierAsk(deadline);
   }
-  // Notes that the running hook or handler uses the store, and for how long it has waited for it. For
-  // any fiber of the activation.
+  // Notes that the running hook or handler uses the store. For any fiber of the activation.
   void NoteUse() const;
-  void NoteCall(Duration took);
   // Returns true if grains of its kind have used the store. Thread-safe.
   bool KindUsesStore() const;
 
@@ -71,6 +85,7 @@ class StoreTurn {
  private:
   using Lane = StorePacer::Lane;
 
+  bool MayUseStore(Turn& turn, Envelope& envelope, Time fresh_until);
   bool AwaitTurn(Turn& turn, Envelope& envelope, Lane lane, Time now);
   bool has_ticket() const { return ticket_.number != 0; }
   bool HasHeldSave() const;
@@ -78,7 +93,6 @@ class StoreTurn {
   Time ExpectedTurn(Lane lane, Time now);
   // Gets in line if necessary. Returns true if the turn has come.
   bool TakeTurn(Lane lane, uint32_t signal);
-  void WaitUntil(Turn& turn, Time until);
 
   // Returns the time after which an ask is refused.
   Time LatestStart(Time deadline) const;
@@ -95,11 +109,7 @@ class StoreTurn {
   CellTimerPtr timer_;
   Time since_;                      // when the present wait began
   Time fresh_until_ = Time::min();  // its first message is a follow-up until then
-  Duration last_call_{};
-  // The messages before the mark have waited so long for the calls of earlier handlers.
-  Duration delay_{};
-  uint32_t delayed_mark_ = 0;
-  uint32_t turn_mark_ = 0;  // the messages before it may join a held save of the last turn
+  uint32_t turn_mark_ = 0;          // the messages before it may join a held save of the last turn
   const uint32_t signal_;
   bool paces_messages_ = false;
   bool has_turn_ = false;

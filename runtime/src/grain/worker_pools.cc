@@ -115,6 +115,11 @@ std::shared_ptr<const std::atomic<bool>> WorkerPools::Move(const Status& why) {
   return ended;
 }
 
+bool WorkerPools::IsMoving() const {
+  absl::MutexLock lock(&mutex_);
+  return !move_.expired();
+}
+
 void WorkerPools::OnEnded(Activation& activation, ActivationEnd end) {
   const GrainKind& kind = activation.kind();
   const GrainId id = activation.grain_id();

@@ -45,6 +45,9 @@ class WorkerPools final : private ActivationOwner {
   // Implements MoveStatelessWorkers() (system_access.h).
   std::shared_ptr<const std::atomic<bool>> Move(const Status& why);
 
+  // Returns true while Route() sends messages to other nodes.
+  bool IsMoving() const;
+
   // Returns the info of the oldest member, with the messages of all members added up.
   std::optional<GrainInfo> Peek(const GrainId& id) const;
   // Lists the pools of `kind`, or of all kinds if it is empty.

@@ -13,6 +13,18 @@
 #include "system/system_core.h"
 
 namespace quern::internal {
+namespace {
+
+// The refusal of an ask is its reply.
+Status PostTo(Cell& cell, Envelope* envelope, bool is_ask) {
+  const TellResult result = cell.Post(envelope);
+  if (is_ask || result == TellResult::kAccepted) return absl::OkStatus();
+  const std::string text = "tell " + cell.Path() + ": " + std::string(TellResultName(result));
+  return result == TellResult::kFull ? absl::ResourceExhaustedError(text)
+                                     : absl::UnavailableError(text);
+}
+
+}  // namespace
 
 StatusOr<EncodedTarget> EncodedTarget::Find(System& system, std::string_view target) {
   SystemCore* const core = system.core();
@@ -79,15 +91,12 @@ Status EncodedTarget::Send(const WireEntry& type, InboundMessage message) const 
   const InboundType inbound{wire_->kind, &type, static_cast<uint16_t>(&type - wire_->entries)};
   StatusOr<RemoteMessage> decoded = DecodeInbound(*core_, inbound, arrived);
   if (!decoded.ok()) return decoded.status();
-  const TellResult result = cell_->Post((*std::move(decoded)).release());
-  if (is_ask || result == TellResult::kAccepted) return absl::OkStatus();
-  const std::string text = "tell " + cell_->Path() + ": " + std::string(TellResultName(result));
-  return result == TellResult::kFull ? absl::ResourceExhaustedError(text)
-                                     : absl::UnavailableError(text);
+  return PostTo(*cell_.get(), (*std::move(decoded)).release(), is_ask);
 }
 
 Status EncodedTarget::Ask(const WireEntry& type, DirectAsk ask) const {
   const SenderStamp no_sender;
+  const bool is_ask = ask.on_reply != nullptr;
   ArrivedMessage arrived{wire_->kind, type.type_name(), ask.body, ask.deadline, no_sender,
                          {},          ask.headers,      ask.asker};
   arrived.on_reply = std::move(ask.on_reply);
@@ -105,8 +114,7 @@ Status EncodedTarget::Ask(const WireEntry& type, DirectAsk ask) const {
   }
   envelope->extra->credit = *std::move(credit);
   if (type.signature->is_read) envelope->extra->max_age = ask.max_age;
-  cell_->Post(envelope);
-  return absl::OkStatus();
+  return PostTo(*cell_.get(), envelope, is_ask);
 }
 
 }  // namespace quern::internal

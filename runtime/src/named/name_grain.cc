@@ -40,6 +40,11 @@ Status NameGrain::OnActivate() {
   restored_ = true;
   if (const StatusOr<bool> kept = Keep(); !kept.ok()) return kept.status();
   Status started = Start(*record_);
+  if (absl::IsUnavailable(started) && !CheckQuarantine(activation_).ok()) {
+    start_failure_ = std::move(started);  // the end of the quarantine ends this activation
+    StayActive();
+    return absl::OkStatus();
+  }
   if (started.ok() || absl::IsUnavailable(started)) return started;
   start_failure_ = absl::FailedPreconditionError(
       Title() + " cannot be started from its stored arguments: " + std::string(started.message()) +
@@ -79,7 +84,9 @@ Status NameGrain::On(const SpawnName& spawn, Context& context) {
       OptionsOfSpawn(*kind_.actors().options, {.profile = spawn.record.profile}).status();
   if (!known.ok()) return known;
   if (taken()) {
-    if (!record_.exists() || *record_ == spawn.record) return start_failure_;
+    // A program that spawns its singleton at its start must also run while that is in quarantine.
+    if (!record_.exists() || *record_ == spawn.record)
+      return absl::IsUnavailable(start_failure_) ? absl::OkStatus() : start_failure_;
     *record_ = spawn.record;
     if (!start_failure_.ok()) DeactivateSoon();
     return record_.Save();
@@ -151,6 +158,8 @@ Status NameGrain::SpawnAfterEnd(Turn& turn) {
 }
 
 Status NameGrain::Start(const NameRecord& record) {
+  if (const Status free = CheckQuarantine(activation_); !free.ok())
+    return Reworded(free, "start " + Title() + ": " + std::string(free.message()));
   StatusOr<std::shared_ptr<Tenancy>> begun =
       Tenancy::Begin(activation_, kind_.actors(), record, restored_);
   if (!begun.ok()) return begun.status();

@@ -32,7 +32,9 @@ StatusOr<std::shared_ptr<Tenancy>> Tenancy::Begin(Activation& activation,
   return tenancy;
 }
 
-Tenancy::Tenancy(Activation& activation) : activation_(CellPtr<Activation>::Share(&activation)) {}
+Tenancy::Tenancy(Activation& activation)
+    : activation_(CellPtr<Activation>::Share(&activation)),
+      trials_left_(HoldsTrials(activation) ? 1 + kTrialsPerActivation : -1) {}
 
 CellPtr<Cell> Tenancy::actor() const {
   absl::MutexLock lock(&actor_mutex_);
@@ -82,7 +84,26 @@ ActorOwner::StopCause Tenancy::Dismiss(Duration patience) {
   return cause_;
 }
 
+void Tenancy::NextTrial() {
+  std::shared_ptr<Trial> trial;
+  {
+    absl::MutexLock lock(&actor_mutex_);
+    trial.swap(trial_);
+  }
+  if (trial != nullptr) trial->End();
+  if (!HoldsTrials(*activation_)) trials_left_ = -1;
+  Turn& turn = *CurrentTurn();
+  const Envelope* const envelope = turn.envelope;
+  if (envelope != nullptr && !IsRepeatedAfterCrash(*envelope)) return;
+  if (--trials_left_ < 0) return;
+  trial = Trial::Begin(*activation_, turn, envelope ? envelope->signature->message_name : "");
+  absl::MutexLock lock(&actor_mutex_);
+  trial_ = std::move(trial);
+}
+
 Status Tenancy::CheckMayRun() {
+  if (trials_left_.load(std::memory_order_relaxed) >= 0) [[unlikely]]
+    NextTrial();
   if (activation_->MayServe()) return absl::OkStatus();
   RequestStop(StopCause::kDismissed);
   return activation_->FencedError(activation_->Path());

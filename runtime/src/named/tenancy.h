@@ -16,6 +16,7 @@
 
 #include "actor/actor_owner.h"
 #include "grain/activation.h"
+#include "grain/trial.h"
 #include "named/name_protocol.h"
 #include "quern/runtime/fiber_sync.h"
 #include "quern/runtime/internal/spawn.h"
@@ -46,19 +47,23 @@ class Tenancy final : public ActorOwner {
   // Stops the actor for good, and waits for its end. Suspends.
   void Stop();
 
-  // Stops the actor so that it can continue elsewhere, and waits for its end. Its running handlers are
-  // cancelled after `patience`, or when the system stops. The activation gets back the messages that
-  // it has forwarded in vain. Returns the cause that came first. Suspends.
+  // Stops the actor so that it can continue elsewhere, and waits for its end. It first finishes the
+  // work that cannot move (wind_down.h), which is cancelled after `patience`, or when the system stops.
+  // The activation gets back the messages that it has forwarded in vain. Returns the cause that came
+  // first. Suspends.
   StopCause Dismiss(Duration patience);
 
   // ActorOwner:
   Status CheckMayRun() override;
+  bool HasMail() const override { return activation_->acceptance().waiting() != 0; }
   void FillSender(SenderStamp* stamp) const override;
   StopCause NoteStop(StopCause cause) override;
   void OnEnded(std::vector<Envelope*> unhandled) override;
 
  private:
   void RequestStop(StopCause cause);
+  // Ends the last trial, and begins one if the present turn starts an actor or handles a tick. Suspends.
+  void NextTrial();
   // Like AwaitEnd(), and also returns false when a stop cancels the waits of grains. Suspends.
   bool AwaitEndWhileServing(Duration patience);
 
@@ -69,6 +74,8 @@ class Tenancy final : public ActorOwner {
   // The actor holds this object, so this pointer has to be dropped at its end.
   mutable absl::Mutex actor_mutex_;
   CellPtr<Cell> actor_ ABSL_GUARDED_BY(actor_mutex_);
+  std::shared_ptr<Trial> trial_ ABSL_GUARDED_BY(actor_mutex_);
+  std::atomic<int> trials_left_;  // negative once the last one has ended
 
   FiberMutex end_mutex_;
   FiberCondVar end_;

@@ -98,6 +98,17 @@ void EpochGuard::Clear() {
   }
 }
 
+void EpochGuard::Shrink(size_t grains) {
+  for (Shard& shard : shards_) {
+    absl::MutexLock lock(&shard.mutex);
+    while (shard.by_use.size() > grains / kShards) {
+      shard.by_id.erase(std::prev(shard.by_use.end()));
+      shard.by_use.pop_back();
+    }
+    shard.by_id.rehash(0);
+  }
+}
+
 EpochGuard::Epochs EpochGuard::Find(const GrainId& id) const {
   const Shard& shard = ShardOf(id);
   absl::MutexLock lock(&shard.mutex);

@@ -49,6 +49,8 @@ class EpochGuard {
 
   // Forgets all grains.
   void Clear();
+  // Forgets all but about so many of the grains that were used last, and frees their memory.
+  void Shrink(size_t grains);
 
   // Returns the zero epoch if the grain is unknown or forgotten.
   Epoch Highest(const GrainId& id) const { return Find(id).highest; }

@@ -204,6 +204,10 @@ bool internal::AskerContinues(const RemoteMessage& message) {
   return (message.get()->flags & kAskerContinuesFlag) != 0;
 }
 
+std::string_view internal::KindAskedByPeer(const RemoteMessage& message) {
+  return Extra(message.get()).kind();
+}
+
 void internal::SetAskerContinues(RemoteMessage& message) {
   message.get()->flags |= kAskerContinuesFlag;
 }

@@ -25,7 +25,7 @@ class NodeLease {
   }
 
   // Reads the clock only if the lease can expire.
-  bool valid() const {
+  [[gnu::always_inline]] bool valid() const {
     const Time valid_until = until();
     return valid_until == kNever || clock_.Now() < valid_until;
   }

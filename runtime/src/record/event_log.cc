@@ -6,6 +6,8 @@
 
 #include <absl/strings/str_cat.h>
 
+#include "codec/wire_sort.h"
+#include "description/stored_signs.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/history.h"
 #include "quern/runtime/internal/cause.h"
@@ -77,12 +79,11 @@ void EventLog::Fail(const Status& why) { events().Fail(why); }
 void EventLog::DeleteUpTo(uint64_t number) { events().DeleteUpTo(number); }
 void EventLog::SetAfterSnapshot(uint64_t count) const { events().SetAfterSnapshot(count); }
 
-void EventLog::Append(std::string_view type, const Schema* schema, std::string data,
-                      const Status& encoded) {
+void EventLog::Append(const HistoryEventType& type, std::string data, const Status& encoded) {
   const RecordHost* const host = record().host();
-  StoredEvent event{.type = std::string(type), .data = std::move(data)};
+  StoredEvent event{.type = std::string(type.name()), .data = std::move(data)};
   if (!encoded.ok()) return Fail(CannotStore("its event " + event.type, encoded));
-  if (type.empty())
+  if (event.type.empty())
     return Fail(absl::InvalidArgumentError("the Codec of its event has an empty kName"));
   if (event.data.size() > kEventBytesMax) {
     return Fail(absl::InvalidArgumentError(absl::StrCat("its event ", event.type, " has ",
@@ -94,8 +95,11 @@ void EventLog::Append(std::string_view type, const Schema* schema, std::string d
   }
   if (host != nullptr) {
     if (!host->options().keep_events) return Fail(KeepsNoEvents());
+    if (const Status sign = CheckSignOfEvent(host->description(), type.sign, event.data);
+        !sign.ok())
+      return Fail(CannotStore("its event " + event.type, sign));
     event.time = host->WallNow();
-    StatusOr<std::string> json = record().value().JsonOf(schema, event.data);
+    StatusOr<std::string> json = record().value().JsonOf(type.schema, event.data);
     if (!json.ok()) return Fail(json.status());
     event.json = *std::move(json);
   }
@@ -143,9 +147,11 @@ Status ReadSavedEvents(Record& record, EventRange range,
 }
 
 Status RestateEvent(const KindDescription& description, EventTypes types, StoredEvent& event) {
-  if (!description.restates()) return absl::OkStatus();
+  if (!description.restates() && !DependsOnSign(event.data)) return absl::OkStatus();
   for (const HistoryEventType& type : types) {
     if (type.name() != event.type) continue;
+    if (const Status sign = CheckSignOfEvent(description, type.sign, event.data); !sign.ok())
+      return UnreadableEvent(event, Reworded(sign, absl::StrCat("it ", sign.message())));
     const Status same = description.Restate(event.type, type.schema, event.data);
     return same.ok() ? same : UnreadableEvent(event, same);
   }

@@ -57,8 +57,8 @@ class Record {
   // Call these after OnActivate, after each handler of the program, and at the end of the activation.
   void WatchChanges();
   void NoteHandlerEnd(bool failed) {
-    unsaved_.NoteHandlerEnd(failed, value_->is_used());
-    value_->NoteHandlerEnd();
+    if (failed || !unsaved_.is_settled()) unsaved_.NoteHandlerEnd(failed, value_->is_used());
+    if (value_->is_in_use()) value_->NoteHandlerEnd();
   }
   bool NeedsLastSave();
   // Call it before the function of an Update(), while the changes of earlier handlers can still be told apart.

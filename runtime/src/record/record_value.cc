@@ -84,8 +84,11 @@ KindRelease RecordValue::Describe(const GrainOptions& options) const {
   }
   NoteSigns(typed_, record_.parts().all(), release);
   if (!options.keep_events) return release;
-  for (const HistoryEventType& event : record_.parts().events().types())
-    release.events.emplace(event.name(), LayoutBytesOf(event.schema));
+  for (const HistoryEventType& event : record_.parts().events().types()) {
+    // The first type with a name reads all events of that name.
+    if (release.events.emplace(event.name(), LayoutBytesOf(event.schema)).second)
+      NoteSignOfEvents(release, event.sign);
+  }
   return release;
 }
 

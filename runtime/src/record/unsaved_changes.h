@@ -37,6 +37,8 @@ class UnsavedChanges {
     has_left_change_ |= !failed && has_changed_part_;
     follows_save_ = false;
   }
+  // Returns true if the end of a further handler that succeeds would change nothing.
+  bool is_settled() const { return has_later_success_ && !has_changed_part_; }
   // Returns true if a handler has succeeded since the last save, and so may have acknowledged a change.
   bool has_success() const { return is_watching_ && has_success_; }
   // Likewise, but not the handler that has made the last save.

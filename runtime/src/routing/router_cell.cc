@@ -49,6 +49,7 @@ Status CheckTakesBatches(const Cell& cell) {
 }
 
 bool Routee::alive() const {
+  if (actor != nullptr && actor->winds_down()) return false;
   return local != nullptr ? !local->closed() : watch == nullptr || !watch->ended();
 }
 
@@ -195,6 +196,12 @@ void RouterCell::FreeRetired() {
   // No reader is left, and later ones load the new table: see Reading.
   retired_.clear();
   has_retired_.store(false, std::memory_order_seq_cst);
+  // The other routees have their own copies of a message that went to all.
+  const bool copies =
+      options_.strategy == Routing::kFanOut || options_.strategy == Routing::kScatterGatherFirst;
+  for (const CellPtr<Cell>& cell : std::exchange(leaving_, {})) {
+    WindDown::Request(*AsActor(cell.get()), CellPtr<Cell>::Share(copies ? nullptr : this));
+  }
 }
 
 // A sender must not wait for Resize(), which spawns actors under the lock. If the lock is taken,
@@ -247,7 +254,6 @@ Status RouterCell::Resize(int64_t delta) {
     return absl::FailedPreconditionError(
         absl::StrCat("resize ", path_, ": its routees were given, not spawned"));
   }
-  std::vector<CellPtr<Cell>> leaving;
   {
     absl::MutexLock lock(&mutex_);
     std::vector<Routee> routees = Living();
@@ -269,12 +275,12 @@ Status RouterCell::Resize(int64_t delta) {
       logged_empty_ = false;
     }
     for (; delta < 0; ++delta) {
-      leaving.push_back(std::move(routees.back().cell));
+      leaving_.push_back(std::move(routees.back().cell));
       routees.pop_back();
     }
     Replace(std::move(routees));
   }
-  for (const CellPtr<Cell>& cell : leaving) cell->RequestStop();
+  const Reading reading(*this);  // the last sender may have found the lock taken
   return absl::OkStatus();
 }
 

@@ -46,7 +46,7 @@ struct Routee {
   std::shared_ptr<RouteeWatch> watch;  // only for an actor on another node
   bool fences = false;  // it checks the epoch of a sender itself: a router or a grain
 
-  // Returns false once it is known to have stopped.
+  // Returns false once it is known to have stopped, or to refuse new messages.
   bool alive() const;
   // Returns true while its node is lost.
   bool lost() const;
@@ -64,7 +64,7 @@ class RouterCell final : public Cell {
   Status AddGiven(std::vector<CellPtr<Cell>> routees);
   // Forgets those routees, which ends their watches. Call it when the router has stopped.
   void ReleaseGiven();
-  // Spawns or stops routees.
+  // Spawns routees, or makes some wind down (actor/wind_down.h).
   //   FAILED_PRECONDITION  the routees were given, not spawned
   //   INVALID_ARGUMENT     the size would not be 1 to kRouteesMax
   //   others               a routee could not be spawned
@@ -145,6 +145,8 @@ class RouterCell final : public Cell {
   uint64_t last_number_ ABSL_GUARDED_BY(mutex_) = 0;
   // Replaced tables that senders may still read. See Reading.
   std::vector<std::unique_ptr<const Table>> retired_ ABSL_GUARDED_BY(mutex_);
+  // Routees that Resize() has removed. They wind down when no sender can choose them any more.
+  std::vector<CellPtr<Cell>> leaving_ ABSL_GUARDED_BY(mutex_);
 };
 
 // Returns the router whose place in the tree `actor` is. Null if `actor` does not belong to a

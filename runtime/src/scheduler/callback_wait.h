@@ -12,6 +12,7 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "quern/runtime/status.h"
@@ -28,10 +29,10 @@ class CallbackWait {
 
   // Returns the function. Its first call counts. Call it on any thread, also after the wait.
   auto callback() const {
-    return [call = call_](StatusOr<T> answer) {
+    return [call = call_]<typename Answer = StatusOr<T>>(Answer&& answer) {
       Waiter* const waiting = call->waiter.exchange(nullptr, std::memory_order_acq_rel);
       if (waiting == nullptr) return;
-      call->answer = std::move(answer);
+      call->answer.emplace(std::forward<Answer>(answer));
       waiting->Wake();
     };
   }
@@ -46,15 +47,18 @@ class CallbackWait {
     return waiter_.Wait();  // the function has taken the waiter, so its Wake() is certain to follow
   }
 
-  // Returns the answer, once.
-  StatusOr<T> Take() { return std::move(call_->answer); }
+  // Returns the answer, once. UNKNOWN if there is none.
+  StatusOr<T> Take() {
+    if (!call_->answer.has_value()) return absl::UnknownError("");
+    return *std::move(call_->answer);
+  }
 
  private:
   // Shared, because the function may be called after the wait was given up.
   struct Call {
     explicit Call(Waiter* waits) : waiter(waits) {}
     std::atomic<Waiter*> waiter;  // null once the call was answered or given up
-    StatusOr<T> answer = absl::UnknownError("");
+    std::optional<StatusOr<T>> answer;
   };
 
   Waiter waiter_;

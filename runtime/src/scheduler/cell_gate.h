@@ -22,6 +22,7 @@ class CellGate {
   static constexpr uint8_t kDormant = 4;
   static constexpr uint8_t kTimed = 16;     // the next sender records the time, to measure the wait
   static constexpr uint8_t kScreened = 64;  // senders check whether their asks can be answered
+  static constexpr uint8_t kGuarded = 128;  // the cell counts and may refuse senders; stays
   // These are set before the first turn and stay.
   static constexpr uint8_t kPolicy = 2;       // messages wait in a policy mailbox
   static constexpr uint8_t kReentrant = 8;    // several turns may be interleaved

@@ -31,7 +31,7 @@ class HandlerEffects {
   void NoteStart() { asked_.store(true, std::memory_order_relaxed); }
   // Notes the result of a call. UNAVAILABLE has had no effect, but the handler may pass it on.
   void NoteResult(const Status& result) {
-    absl::IsUnavailable(result) ? NoteUnavailable() : NoteAction();
+    !result.ok() && absl::IsUnavailable(result) ? NoteUnavailable() : NoteAction();
   }
   void NoteUnavailable() { met_unavailable_.store(true, std::memory_order_relaxed); }
 

@@ -28,6 +28,7 @@ class InjectionQueue {
   static constexpr size_t kBatchMax = 32;
 
   bool empty() const { return size_.load(std::memory_order_seq_cst) == 0; }
+  size_t size() const { return size_.load(std::memory_order_relaxed); }  // a hint
 
   void Push(Runnable* cell) {
     absl::MutexLock lock(&mutex_);

@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <cstdlib>
 #include <cstring>
 #include <iterator>
 #include <string_view>
@@ -19,6 +20,7 @@
 #include "memory/fiber_stack.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/worker.h"
+#include "system/culprit.h"
 #include "system/signals.h"
 #include "threading/signal_stack.h"
 
@@ -44,6 +46,7 @@ constexpr Fatal kFatal[] = {
 // installed.
 struct sigaction former[std::size(kFatal)];
 std::atomic<bool> on_every_thread{false};  // InstallCrashReporter() has been called
+constinit thread_local const ScheduledTurn* exiting_turn = nullptr;
 
 // A text buffer for signal handlers. Async-signal-safe: it neither allocates nor locks.
 class Text {
@@ -110,6 +113,9 @@ void Report(int number, std::string_view name, const siginfo_t& info) {
   text << "quern: " << name;
   if (Worker* worker = Worker::Current(); worker != nullptr) {
     AppendWorker(text, *worker, number, info);
+  } else if (const ScheduledTurn* offloader = internal::OffloadPool::Offloader()) {
+    text << " in Offload()";
+    AppendTurn(text, *offloader);
   } else if (on_every_thread.load(std::memory_order_relaxed)) {
     text << " on a thread that is not a worker";
   } else {
@@ -119,14 +125,31 @@ void Report(int number, std::string_view name, const siginfo_t& info) {
   text.Write();
 }
 
+// Lets the node store which grain is ending the process, if this thread runs one.
+void NoteCrash(std::string_view cause) {
+  Worker* const worker = Worker::Current();
+  const ScheduledTurn* turn =
+      worker != nullptr ? worker->turn() : internal::OffloadPool::Offloader();
+  if (turn == nullptr) turn = exiting_turn;
+  if (turn == nullptr || turn->over) return;
+  const auto [id, services] = internal::CulpritOf(*turn);
+  const internal::Quarantine* const quarantine = id == nullptr ? nullptr : services->quarantine();
+  if (quarantine == nullptr) return;
+  const internal::Envelope* const envelope = turn->handler->envelope;
+  const bool has_name = envelope != nullptr && envelope->signature != nullptr;
+  quarantine->keeper()->NoteCrash(*id, has_name ? envelope->signature->message_name : "", cause);
+}
+
 // Reports, then passes the signal on to the previous handler. An instruction that faults is
 // executed again and faults again; a signal that was sent (si_code <= 0) is sent once more, with
 // all its information.
 void OnFatal(int number, siginfo_t* info, void*) {
   for (size_t i = 0; i < std::size(kFatal); ++i) {
     if (kFatal[i].number != number) continue;
-    sigaction(number, &former[i], nullptr);
     Report(number, kFatal[i].name, *info);
+    // A signal from another process says nothing about the grain that happens to run.
+    if (info->si_code > 0 || info->si_pid == getpid()) NoteCrash(kFatal[i].name);
+    sigaction(number, &former[i], nullptr);
   }
   if (info->si_code <= 0) {
     syscall(SYS_rt_tgsigqueueinfo, getpid(), syscall(SYS_gettid), number, info);
@@ -157,6 +180,18 @@ void Install(bool all) {
 namespace internal {
 
 void ReportCrashesOfHandlers() { Install(/*all=*/false); }
+
+void SetExitingTurn(const ScheduledTurn* turn) { exiting_turn = turn; }
+
+// Only on_exit(3) of glibc passes the status.
+void NoteExitsOfHandlers() {
+#ifdef __GLIBC__
+  const auto note = [](int status, void*) {
+    if (status != 0) NoteCrash("exit()");
+  };
+  [[maybe_unused]] static const int registered = on_exit(note, nullptr);
+#endif
+}
 
 }  // namespace internal
 

@@ -1,9 +1,12 @@
 // Implements the ways in which higher modules and operators end the activations of a System.
 
 #include <algorithm>
+#include <list>
 #include <memory>
 #include <utility>
+#include <vector>
 
+#include "actor/wind_down.h"
 #include "grain/grain_host.h"
 #include "grain/mass_end.h"
 #include "quern/runtime/end_by_force.h"
@@ -39,6 +42,62 @@ StatusOr<ForcedEnd> EndByForce(System& system, const GrainId& grain, Duration gr
 }
 
 namespace internal {
+namespace {
+
+// Ends the grains of a node that leaves. One with a Deferred or an ask under way gets the time that a named
+// actor gets for those, because they cannot move.
+class LeavingGrains {
+ public:
+  LeavingGrains(SystemCore& core, Status why)
+      : core_(core), why_(std::move(why)), waiting_(core.grain_host().Current()) {}
+
+  // Returns the number of grains that have not been asked to end yet.
+  size_t EndMore() {
+    const Time now = core_.clock().Now();
+    MassEndState& state = core_.grain_host().mass_ends();
+    const bool is_first = !std::exchange(has_begun_, true);
+    const bool cancels = !is_first && state.cancels;
+    const bool may_wait = now < until_ && !cancels && !core_.stopping();
+    std::vector<CellPtr<Activation>> due;
+    if (is_first || !may_wait || now >= next_look_) {
+      next_look_ = now + kLookAtWorkEvery;
+      for (CellPtr<Activation>& grain : std::exchange(waiting_, {})) {
+        (may_wait && AwaitsWork(*grain, now) ? waiting_ : due).push_back(std::move(grain));
+      }
+    }
+    if (cancels) {
+      for (const CellPtr<Activation>& grain : due) {
+        grain->RequestEnd(why_);
+        grain->RequestStop();
+      }
+    } else if (is_first || !due.empty()) {
+      ends_.emplace_back(std::move(due), why_, Deactivation::Cause::kRequest, &state);
+    }
+    size_t left = waiting_.size();
+    for (const MassEnd& end : ends_) left += end.left();
+    return left;
+  }
+
+ private:
+  static constexpr Duration kLookAtWorkEvery = std::chrono::milliseconds(50);
+
+  // Work without a deadline only keeps a grain active, and Quern's own kinds repeat their work elsewhere.
+  static bool AwaitsWork(Activation& grain, Time now) {
+    const OpenWork& work = *grain.open_work();
+    return work.IsOpen(now) && !work.IsOpen(kNever - Duration(1)) && !grain.closed() &&
+           !grain.grain_id().kind.starts_with("quern.");
+  }
+
+  SystemCore& core_;
+  const Status why_;
+  const Time until_ = TimeAfter(core_.clock().Now(), kWindDownFollowUpTime);
+  Time next_look_{};
+  bool has_begun_ = false;
+  std::vector<CellPtr<Activation>> waiting_;
+  std::list<MassEnd> ends_;
+};
+
+}  // namespace
 
 void CancelGrains(System& system) { system.core()->grain_host().CancelAll(); }
 
@@ -47,10 +106,9 @@ void CancelGrain(System& system, const GrainId& id) {
 }
 
 std::function<size_t()> DeactivateAtPace(System& system, Status why) {
-  GrainHost& host = system.core()->grain_host();
-  const auto ends = std::make_shared<MassEnd>(host.Current(), std::move(why),
-                                              Deactivation::Cause::kRequest, &host.mass_ends());
-  return [ends] { return ends->left(); };
+  const auto ends = std::make_shared<LeavingGrains>(*system.core(), std::move(why));
+  ends->EndMore();
+  return [ends] { return ends->EndMore(); };
 }
 
 void MoveGrainWhenQuiet(const System& system, const GrainId& id) {

@@ -61,6 +61,7 @@ class Collector {
     OfAsks();
     OfStores();
     OfLocalReads();
+    core_.grain_host().memory().AddMetrics(snapshot_);
     AddCallSeries(core_.grain_kinds().Calls(core_.clock().Now()), snapshot_);
     OfAllWorkers();
     OfClasses();

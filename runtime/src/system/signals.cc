@@ -18,6 +18,7 @@
 
 #include "quern/runtime/internal/stop_signals.h"
 #include "quern/support/futex.h"
+#include "system/graceful_stop.h"
 #include "system/system_core.h"
 
 namespace quern::internal {
@@ -194,7 +195,7 @@ Status RunUntilSignal(SystemCore& core) {
       // the handler only after the wait, would then never run it.
       support::FutexWait(word, 0, support::kSleepMax);
     }
-    status = core.StopBy(TimeAfter(core.clock().Now(), core.options().stop_timeout));
+    status = StopGracefully(core);
   }
   ForgetWord();
   EndCatchingEarly();

@@ -27,6 +27,12 @@ Status RunUntilSignal(SystemCore& core);
 // reports only crashes on worker threads. Thread-safe.
 void ReportCrashesOfHandlers();
 
+// Lets a grain that calls exit() with an error count as one that crashes. Idempotent.
+void NoteExitsOfHandlers();
+// Names the turn that has called exit() on this worker, which is a plain thread from then on.
+struct ScheduledTurn;
+void SetExitingTurn(const ScheduledTurn* turn);
+
 }  // namespace quern::internal
 
 #endif  // QUERN_RUNTIME_SRC_SYSTEM_SIGNALS_H_

@@ -332,6 +332,7 @@ void SystemCore::OnIgnoredCancel(const ScheduledTurn& turn) {
 // Uses only the runtime's own logger. A user's logger may need thread-locals, which are already
 // destroyed.
 void SystemCore::OnExit(const ScheduledTurn* turn) {
+  SetExitingTurn(turn);
   SetExited();
   if (own_logger_ == nullptr) return;
   logger().Log(

@@ -39,6 +39,17 @@ Status ValidSupervisor(const Supervisor& supervisor) {
   return status.ok() ? status : Wrong("supervisor", std::string(status.message()));
 }
 
+Status ValidMemory(const EvictionOptions& eviction) {
+  constexpr size_t kMemoryMin = size_t{32} << 20;
+  if (eviction.memory_used != nullptr) {
+    if (eviction.memory_max != 0) return absl::OkStatus();
+    return Wrong("eviction.memory_used", "it needs eviction.memory_max");
+  }
+  if (eviction.memory_max == 0 || eviction.memory_max >= kMemoryMin) return absl::OkStatus();
+  return Wrong("eviction.memory_max", absl::StrCat("it is ", eviction.memory_max,
+                                                   " bytes, but must be 0 or at least 32 MiB"));
+}
+
 bool IsPrintable(const std::string& name) {
   return !name.empty() && name.size() <= kNameBytesMax &&
          std::none_of(name.begin(), name.end(), absl::ascii_iscntrl);
@@ -106,6 +117,7 @@ Status SystemOptions::Validate() const {
            ValidSupervisor(supervisor),
            NotNegative("start_timeout", start_timeout),
            NotNegative("eviction.every", eviction.every),
+           ValidMemory(eviction),
            InRange("final_level", final_level, 0, internal::kRowsLevel),
        }) {
     if (!status.ok()) return status;

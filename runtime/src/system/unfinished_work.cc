@@ -11,6 +11,7 @@
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/system.h"
 #include "system/backlog.h"
+#include "system/graceful_stop.h"
 #include "system/system_core.h"
 
 namespace quern::internal {
@@ -50,7 +51,8 @@ void AddBusyActors(SystemCore& core, std::vector<UnfinishedWork>& work) {
   const auto queued = CountMailboxes(core, busy, nullptr, kMailboxCountPatience);
   for (size_t i = 0; i < busy.size(); ++i) {
     SenderStamp owner;
-    busy[i]->FillSender(&owner);
+    // The mail of a named actor moves with it, but not that of its descendants.
+    if (busy[i]->parent()->parent() == nullptr) busy[i]->FillSender(&owner);
     work.push_back({.place = UnfinishedWork::Place::kActor,
                     .name = busy[i]->Path(),
                     .instance = busy[i]->id(),
@@ -63,13 +65,17 @@ void AddBusyActors(SystemCore& core, std::vector<UnfinishedWork>& work) {
 
 }  // namespace
 
+void AddBusyMailboxes(SystemCore& core, std::vector<UnfinishedWork>& work) {
+  AddBusyGrains(core, work);
+  AddBusyActors(core, work);
+}
+
 // The services come first, because their messages continue to mailboxes.
 std::vector<UnfinishedWork> ListUnfinishedWork(System& system) {
   SystemCore& core = *system.core();
   std::vector<UnfinishedWork> work;
   for (const SystemService* service : core.service_table().All()) service->AddUnfinished(work);
-  AddBusyGrains(core, work);
-  AddBusyActors(core, work);
+  AddBusyMailboxes(core, work);
   return work;
 }
 

@@ -12,6 +12,7 @@
 #include "grain/wake_state.h"
 #include "quern/runtime/internal/await_call.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/held_lock.h"
 #include "quern/runtime/transaction.h"
 #include "quern/support/backoff.h"
 #include "record/record_transaction.h"
@@ -41,6 +42,15 @@ Status CannotTakePart(const GrainId& id, const std::string& why) {
 }
 
 }  // namespace
+
+bool IsForHeldLock(const RemoteMessage& message) {
+  namespace tx = transaction;
+  Envelope& envelope = *message.get();
+  if (envelope.signature == &kSignature<void(tx::Release)>)
+    return static_cast<const tx::Release*>(envelope.message())->was_granted;
+  return envelope.signature == &kSignature<tx::Called(tx::Call)> ||
+         envelope.signature == &kSignature<tx::Prepared(tx::Prepare)>;
+}
 
 Duration LockSet::Left() const {
   return std::max(deadline_ - services_.clock().Now(), Duration(1));
@@ -80,7 +90,8 @@ Status LockSet::Acquire(std::vector<GrainId> ids) {
     if (!absl::IsDeadlineExceeded(locked)) return locked;
     if (asked_ == 1 || services_.clock().Now() >= deadline_)
       return NotCommitted(members_[asked_ - 1].claim.id, locked);
-    Release(transaction::Outcome::kAborted);
+    Release(transaction::Outcome::kAborted, /*begins_again=*/true);
+    if (first_id_ == 0) first_id_ = id_;
   }
 }
 
@@ -90,9 +101,14 @@ Status LockSet::LockNext(Duration patience) {
   const GrainId& id = member.claim.id;
   const Duration left = Left();
   patience = std::min(patience, left);
-  const auto locked = member.grain.Ask(transaction::Lock{id_, left - patience}, patience);
+  const auto locked =
+      member.grain.Ask(transaction::Lock{id_, left - patience, first_id_}, patience);
   if (absl::IsDeadlineExceeded(locked.status())) return locked.status();
+  // The patience has ended while the grain was being located or activated.
+  if (absl::IsUnavailable(locked.status()) && patience < left && left - Left() >= patience / 2)
+    return absl::DeadlineExceededError(locked.status().message());
   if (!locked.ok()) return NotCommitted(id, locked.status());
+  member.is_locked = true;
   member.claim.epoch = locked->epoch;
   member.claim.revision = locked->revision;
   if (asked_ == 1) scope_ = locked->scope;
@@ -143,17 +159,33 @@ StatusOr<bool> LockSet::Prepare() {
   const Duration left = Left();
   for (const Member& member : members_) {
     if (!member.has_saved) continue;
-    asks.push_back(member.grain.AskAsync(transaction::Prepare{id_}, left));
+    asks.push_back(member.grain.AskAsync(transaction::Prepare{id_, /*takes_parts=*/true}, left));
     writes_.push_back({member.claim, {}});
   }
   bool must_wait = false;
-  for (size_t i = 0; i < asks.size(); ++i) {
-    StatusOr<transaction::Prepared> prepared = asks[i].Await();
-    if (!prepared.ok()) return NotCommitted(writes_[i].claim.id, prepared.status());
-    writes_[i].snapshot = std::move(prepared->snapshot);
+  size_t next = 0;
+  for (const Member& member : members_) {
+    if (!member.has_saved) continue;
+    StatusOr<transaction::Prepared> prepared = asks[next].Await();
+    if (!prepared.ok()) return NotCommitted(member.claim.id, prepared.status());
     must_wait |= prepared->must_wait;
+    if (prepared->size != 0) {
+      if (Status whole = FetchParts(member, *prepared); !whole.ok())
+        return NotCommitted(member.claim.id, whole);
+    }
+    writes_[next++].snapshot = std::move(prepared->snapshot);
   }
   return must_wait;
+}
+
+Status LockSet::FetchParts(const Member& member, transaction::Prepared& first) {
+  std::string bytes = std::move(first.part);
+  while (bytes.size() < first.size) {
+    const auto next = member.grain.Ask(transaction::Prepare{id_, true, bytes.size()}, Left());
+    if (!next.ok()) return next.status();
+    bytes += next->part;
+  }
+  return Codec<StateSnapshot>::Decode(bytes, &first.snapshot);
 }
 
 StatusOr<StateClaim> LockSet::Write(const StateClaim& claim, StateSnapshot& snapshot) {
@@ -208,10 +240,11 @@ StatusOr<std::vector<StateClaim>> LockSet::Store() {
   return stored;
 }
 
-void LockSet::Release(transaction::Outcome outcome) {
+void LockSet::Release(transaction::Outcome outcome, bool begins_again) {
   const Tentative tentative;
-  for (const Member& member : std::span(members_).first(std::exchange(asked_, 0))) {
-    member.grain.Tell(transaction::Release{id_, outcome, member.claim.revision});
+  for (Member& member : std::span(members_).first(std::exchange(asked_, 0))) {
+    member.grain.Tell(transaction::Release{id_, outcome, member.claim.revision, begins_again,
+                                           std::exchange(member.is_locked, false)});
   }
 }
 

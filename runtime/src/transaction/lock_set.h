@@ -46,13 +46,16 @@ class LockSet final : public JointWrite {
     const GrainKind* kind;
     StateClaim claim;
     bool has_saved = false;
+    bool is_locked = false;
   };
 
   Status Add(GrainId id);
   Status LockNext(Duration patience);
   StatusOr<std::vector<StateClaim>> StoreAndRelease();
   StatusOr<std::vector<StateClaim>> Store();
-  void Release(transaction::Outcome outcome);
+  // Completes the snapshot of `first`.
+  Status FetchParts(const Member& member, transaction::Prepared& first);
+  void Release(transaction::Outcome outcome, bool begins_again = false);
   Duration Left() const;
 
   GrainServices& services_;
@@ -60,6 +63,7 @@ class LockSet final : public JointWrite {
   std::vector<Member> members_;
   size_t asked_ = 0;  // so many members may hold the lock `id_`
   uint64_t id_ = 0;
+  uint64_t first_id_ = 0;  // once there is a second attempt
   std::string scope_;
   bool has_sent_ = false;
   std::vector<StateWrite> writes_;

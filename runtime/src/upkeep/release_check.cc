@@ -26,7 +26,7 @@ namespace {
 constexpr size_t kRefusalCausesMax = 20;
 
 // Not null while Begin() constructs a grain.
-thread_local std::optional<std::vector<std::string>>* checked_outbox_types = nullptr;
+thread_local std::optional<OutboxTypes>* checked_outbox_types = nullptr;
 
 // Returns what is wrong with the declarations of the types in a layout.
 Status CheckDeclarations(const Schema* schema) {
@@ -48,7 +48,7 @@ StatusOr<ReleaseCheck> ReleaseCheck::Begin(System& system, const std::string& ki
                                            const KindDescription& description) {
   const GrainKind& hosted = *system.core()->grain_kinds().Find(kind);
   GrainInstance instance;
-  std::optional<std::vector<std::string>> outbox_types;
+  std::optional<OutboxTypes> outbox_types;
   checked_outbox_types = &outbox_types;
   const auto thrown = ThrownBy([&] { instance = hosted.type.make(); });
   checked_outbox_types = nullptr;
@@ -62,7 +62,7 @@ StatusOr<ReleaseCheck> ReleaseCheck::Begin(System& system, const std::string& ki
   return check;
 }
 
-void ReleaseCheck::NoteOutbox(std::vector<std::string> types) {
+void ReleaseCheck::NoteOutbox(OutboxTypes types) {
   if (checked_outbox_types != nullptr) *checked_outbox_types = std::move(types);
 }
 

@@ -27,6 +27,12 @@ struct WaitingLane {
     uint64_t stream = 0;
     uint64_t first = 0;
     std::vector<std::string> messages;
+    uint64_t ticket = 0;
+    uint64_t since = 0;
+    bool parks = false;
+    std::vector<uint64_t> closes;
+    int64_t refused_since = 0;
+    std::vector<uint32_t> signs;
   };
 
   Address to;
@@ -39,6 +45,7 @@ struct WaitingLanes {
 };
 struct WaitingLaneRow {
   WaitingLane lane;
+  uint64_t first_row = 0;
 };
 
 namespace {
@@ -55,11 +62,10 @@ StatusOr<std::vector<WaitingLane>> WaitingLanesIn(const RecordContent& content) 
     if (!key.starts_with('l') || !row.data.has_value()) continue;
     WaitingLaneRow head;
     read.Update(DerivedCodec<WaitingLaneRow>::Decode(*row.data, &head));
-    const std::string prefix = "m" + key + ".";
-    for (auto at = rows.lower_bound(prefix); at != rows.end() && at->first.starts_with(prefix);
-         ++at) {
-      const std::optional<std::string>& message = at->second.data;
-      if (message.has_value()) head.lane.unconfirmed.messages.push_back(*message);
+    for (uint64_t number = head.first_row;; ++number) {
+      const auto message = rows.find(absl::StrCat("m", key, ".", number));
+      if (message == rows.end() || !message->second.data.has_value()) break;
+      head.lane.unconfirmed.messages.push_back(*message->second.data);
     }
     all.lanes.push_back(std::move(head.lane));
   }
@@ -78,6 +84,22 @@ Status CheckWaitingLane(const WaitingLane& lane, const GrainKind& receiver) {
     Status read = MessageType::Check(lane.to.type, message);
     if (!absl::IsDataLoss(read)) read = entry->message_form.read_carried(message);
     if (!read.ok()) return absl::DataLossError(absl::StrCat(what, ": ", read.message()));
+  }
+  return absl::OkStatus();
+}
+
+// A grain can only send the types that its receivers take, so one of the listed types must hold each number.
+Status CheckSignsInLane(const WaitingLane& lane, const OutboxTypes& listed) {
+  const WaitingLane::Parcel& parcel = lane.unconfirmed;
+  for (size_t i = 0; i < std::min(parcel.messages.size(), parcel.signs.size()); ++i) {
+    Status fits;
+    for (auto [type, end] = listed.equal_range(lane.to.type); type != end; ++type) {
+      fits = CheckSign(SignWithNumber(parcel.signs[i]), type->second, parcel.messages[i]);
+      if (fits.ok()) break;
+    }
+    if (fits.ok()) continue;
+    return absl::DataLossError(absl::StrCat("its outbox has a ", lane.to.type, " for the kind ",
+                                            lane.to.kind, ": ", fits.message()));
   }
   return absl::OkStatus();
 }
@@ -122,8 +144,7 @@ Status CheckStoredMaps(const RecordContent& content, Record& record) {
   return absl::OkStatus();
 }
 
-Status CheckOutboxMessages(const RecordContent& content,
-                           const std::optional<std::vector<std::string>>& listed,
+Status CheckOutboxMessages(const RecordContent& content, const std::optional<OutboxTypes>& listed,
                            const GrainKinds& kinds) {
   if (!content.outbox.has_value()) return absl::OkStatus();
   if (!listed.has_value())
@@ -131,10 +152,11 @@ Status CheckOutboxMessages(const RecordContent& content,
   const StatusOr<std::vector<WaitingLane>> lanes = WaitingLanesIn(content);
   if (!lanes.ok()) return lanes.status();
   for (const WaitingLane& lane : *lanes) {
-    if (std::ranges::count(*listed, lane.to.type) == 0) {
+    if (!listed->contains(lane.to.type)) {
       return absl::FailedPreconditionError("its outbox has a " + lane.to.type +
                                            ": list that type in its StateWithOutbox or Outbox");
     }
+    if (Status fits = CheckSignsInLane(lane, *listed); !fits.ok()) return fits;
     const GrainKind* const receiver = kinds.Find(lane.to.kind);
     if (receiver == nullptr || receiver->type.wire == nullptr) continue;
     if (Status read = CheckWaitingLane(lane, *receiver); !read.ok()) return read;

@@ -5,11 +5,10 @@
 #define QUERN_RUNTIME_SRC_UPKEEP_WAITING_WORK_H_
 
 #include <optional>
-#include <string>
-#include <vector>
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/internal/record_format.h"
+#include "quern/runtime/internal/release_check.h"
 #include "quern/runtime/internal/wire_table.h"
 
 namespace quern::internal {
@@ -22,8 +21,7 @@ Status CheckStoredMaps(const RecordContent& content, Record& record);
 
 // `listed` are the types of the grain's outbox, if it has one. A receiver that is not among `kinds` belongs to
 // another program.
-Status CheckOutboxMessages(const RecordContent& content,
-                           const std::optional<std::vector<std::string>>& listed,
+Status CheckOutboxMessages(const RecordContent& content, const std::optional<OutboxTypes>& listed,
                            const GrainKinds& kinds);
 
 // `wire` has the messages of the grain.

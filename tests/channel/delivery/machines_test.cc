@@ -213,14 +213,23 @@ TEST_F(SendWindowTest, SendsNothingThatIsNotReleased) {
   EXPECT_EQ(window_.first(), 1);
 }
 
-TEST_F(SendWindowTest, BatchesGrowWhileTheConsumerIsQuickAndShrinkWhenItIsSlow) {
-  Fill(4000);
-  std::vector<size_t> sizes;
+TEST_F(SendWindowTest, ABatchThatHasWaitedForItsTurnTakesLaterMessagesAlong) {
+  Fill(2);
+  EXPECT_EQ(window_.Next(now_, 1)->messages.size(), 1);
+  Fill(8);
 
-  for (int i = 0; i < 7; ++i) sizes.push_back(Round(All));
-  for (int i = 0; i < 3; ++i) sizes.push_back(Round(All, 2s));
+  EXPECT_EQ(window_.Extend(6).messages.size(), 6);
 
-  EXPECT_THAT(sizes, ElementsAre(16, 32, 64, 128, 256, 512, 512, 512, 256, 128));
+  EXPECT_EQ(window_.stats().resent, 0);
+}
+
+TEST_F(SendWindowTest, ARareExceptionCostsOnlyAFewBatches) {
+  Fill(1024);
+  std::vector<size_t> sizes{Round([](const Parcel&) { return absl::UnknownError("threw"); })};
+
+  while (!window_.empty()) sizes.push_back(Round(All));
+
+  EXPECT_THAT(sizes, ElementsAre(512, 64, 64, 64, 64, 64, 64, 64, 64, 512));
 }
 
 TEST_F(SendWindowTest, BytesBoundTheWindowAndEachBatch) {
@@ -245,7 +254,7 @@ TEST_F(SendWindowTest, PausesDoubleUpToTheirBoundAndUseNoTries) {
 
   EXPECT_THAT(pauses, ElementsAre(10, 20, 40, 80, 160, 320, 640, 1280, 2000, 2000));
   EXPECT_EQ(window_.stats().unconfirmed, 3);
-  EXPECT_EQ(window_.stats().resent, 9);
+  EXPECT_EQ(window_.stats().resent, 27);
 }
 
 TEST_F(SendWindowTest, FindsTheMessageOnWhichTheConsumerCrashes) {

@@ -6,6 +6,12 @@ quern_cc_test(
   DEPS quern::channel_actors quern::runtime_testing quern::support)
 
 quern_cc_test(
+  NAME quern_backlog_test
+  SRCS delivery/backlog_test.cc
+  DEPS quern::channel_actors quern::runtime_testing
+  TIMEOUT 120)
+
+quern_cc_test(
   NAME quern_delivery_cluster_test
   SRCS delivery/cluster_test.cc
   DEPS quern::channel_actors quern::node quern::runtime_testing

@@ -189,6 +189,25 @@ TEST_F(WorkPoolTest, AJobThatKillsEachWorkerIsGivenUpWithTheReason) {
   EXPECT_THAT(pool.Flush(0s), IsOk());
 }
 
+struct Picky : Actor<SquareApi> {
+  int On(const int& job) { return job < 0 ? throw std::runtime_error("poison") : job * job; }
+};
+
+TEST_F(WorkPoolTest, PoisonJobsNeitherStopNorSlowTheirWorker) {
+  const Pool pool = Open();
+  ASSERT_THAT(pool.AddWorker(system_.Spawn<Picky>("picky").value()), IsOk());
+
+  for (int round = 1; round <= 20; ++round) {
+    ASSERT_THAT(pool.Submit(-round, 1s), IsOk());
+    ASSERT_THAT(pool.Flush(1500ms), IsOk()) << round;
+    for (int i = 0; i < 4; ++i) ASSERT_THAT(pool.Submit(4 * round + i, 1s), IsOk());
+    ASSERT_THAT(pool.Flush(1s), IsOk()) << round;
+
+    EXPECT_FALSE(results_.at(-round).ok());
+    EXPECT_THAT(results_.at(4 * round), IsOk());
+  }
+}
+
 TEST_F(WorkPoolTest, AJobThatAStopOfItsWorkerCancelsUsesNoTry) {
   const Pool pool = Open({.tries = 1, .job_timeout = 2h});
   SubmitUpTo(pool, 1);

@@ -310,22 +310,43 @@ TEST_F(TopicBridgeTest, SubscribersCountAnInterruptionWhenTheSendingBridgeCrashe
   EXPECT_GT(last.interruptions, 0);
 }
 
-TEST_F(TopicBridgeTest, SubscribersCountAnInterruptionWhenTheSendingBridgeReturnsAtOnce) {
+TEST_F(TopicBridgeTest, ASendingBridgeThatReturnsAtOnceLosesNothing) {
   const auto subscriber = Listen(kUs + 2, "news");
   Say(kEu, "news", "1");
   Run(1s);
-  EXPECT_EQ(Last(subscriber).interruptions, 0);
 
   MoveBridge(kEu + 1);
-  Say(kEu, "news", "lost");
+  Say(kEu, "news", "2");
   MoveBridge(kEu);
   Run(3s);
-  Say(kEu, "news", "2");
+  Say(kEu, "news", "3");
   Run(1s);
 
-  const TopicMessage<std::string> last = Last(subscriber);
-  EXPECT_EQ(last.value, "2");
-  EXPECT_GT(last.interruptions, 0);
+  EXPECT_THAT(Drain(subscriber), ElementsAre("news=1", "news=2", "news=3"));
+}
+
+// The way through the first member of a datacenter is slower than the others.
+TEST_F(TopicBridgeTest, NoMessageIsLostOrOvertakenWhenTheBridgesAtBothEndsMove) {
+  const std::vector subscribers{Listen(kUs + 2, "news.*"), Listen(kAsia, "news.*")};
+  const std::map<int, size_t> moves{{10, kEu + 1},  {11, kUs + 1}, {200, kEu + 2}, {230, kEu},
+                                    {400, kEu + 1}, {401, kUs},    {430, kEu}};
+  constexpr int kSteps = 600;
+
+  for (int step = 0; step < kSteps; ++step, Run(20ms)) {
+    if (moves.contains(step)) MoveBridge(moves.at(step));
+    for (const size_t node : {kEu, kEu + 1, kEu + 2}) Say(node, "news.a", std::to_string(step));
+  }
+  Run(10s);
+
+  for (const auto& subscriber : subscribers) {
+    std::map<std::string, int> next;
+    while (const auto message = subscriber.TryReceive()) {
+      ASSERT_EQ(message->value, std::to_string(next[message->node]++)) << message->node;
+    }
+    EXPECT_THAT(next,
+                ElementsAre(Pair("eu/a", kSteps), Pair("eu/b", kSteps), Pair("eu/c", kSteps)));
+  }
+  EXPECT_EQ(hub(kEu + 1).ExportWait(), 0s);
 }
 
 TEST_F(TopicBridgeTest, MorePatternsThanADatacenterCanAnnounceBecomeWiderOnes) {

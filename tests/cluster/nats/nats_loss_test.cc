@@ -241,7 +241,30 @@ TEST(NatsLossTest, ARecordThatTheServerCannotReadIsNotTakenForAMissingOne) {
   EXPECT_EQ(readable.records.size(), 2);
   EXPECT_TRUE(absl::IsDataLoss(scan(readable.cursor).status()));
   EXPECT_EQ(Claim(store, {"k", "bob"}, 2).value().snapshot.data, "bob has 500");
-  EXPECT_FALSE(Claim(store, {"k", "new"}, 2).value().exists);
+  // After so many new grains, the list of subjects is asked first.
+  for (const char* key : {"n1", "n2", "n3", "n4"})
+    EXPECT_FALSE(Claim(store, {"k", key}, 2).value().exists);
+  EXPECT_TRUE(absl::IsDataLoss(Claim(store, {"k", "victim"}, 3).status()));
+  EXPECT_EQ(Claim(store, {"k", "ann"}, 2).value().snapshot.data, "ann has 500");
+}
+
+TEST(NatsLossTest, InARunOfMissingOrOfStoredStatesEachReadTakesOneRequest) {
+  constexpr int kReads = 100;
+  NatsTestServer server;
+  const auto plane = server.Connect({.url = {}, .cluster = "c"});
+  Calls(*plane).Create("c.stored", "1", Table::kState);
+  StreamOperator api(server.url());
+  const auto requests = [&] { return api.Ask("INFO").at("api").at("total").as_int64(); };
+
+  for (const std::string key : {"c.missing", "c.stored"}) {
+    const int64_t before = requests();
+    for (int i = 0; i < kReads; ++i) {
+      const auto read = [&](auto done) { plane->Get(Table::kState, key, 60s, done); };
+      EXPECT_EQ(AwaitResult<StatusOr<Record>>(read).ok(), key == "c.stored");
+    }
+
+    EXPECT_LT(requests() - before, kReads + kReads / 4) << key;
+  }
 }
 
 TEST(NatsLossTest, ALostWriteShowsAlthoughOthersHavePassedItsSequence) {

@@ -164,6 +164,28 @@ TEST_F(GossipLoopbackTest, ARequestEndsWhenItsRecipientHalts) {
   EXPECT_THAT(a_->Request(b(), 1, patient_), StatusIs(Code::kAborted));
 }
 
+TEST_F(GossipLoopbackTest, ALeaverHandlesWhatHasArrived) {
+  Form({.inbox = true, .timing = {.leave_timeout = 30s}});
+  std::promise<void> arrived;
+  std::promise<Status> left;
+  std::atomic<int> handled = 0;
+  b_->On<int>([&](int number) {
+    ++handled;
+    if (number != 0) return;
+    arrived.get_future().wait();
+    left.set_value(b_->Leave());
+  });
+  for (int number = 0; number < 100; ++number) EXPECT_THAT(a_->Send(b(), number), IsOk());
+  EXPECT_THAT(a_->Send(b(), "last"), IsOk());
+
+  EXPECT_THAT(b_->Receive(), IsOk());
+  arrived.set_value();
+
+  EXPECT_THAT(left.get_future().get(), IsOk());
+  EXPECT_EQ(handled, 100);
+  b_.reset();
+}
+
 TEST_F(GossipLoopbackTest, LeaveEndsWaitingHandlersAndHandlesOutliveTheGossip) {
   Form({.inbox = true, .timing = {.leave_timeout = 50ms}});
   std::promise<void> waiting;

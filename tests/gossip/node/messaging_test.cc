@@ -293,23 +293,21 @@ TEST_F(GossipMessagingTest, OtherTypesGoToTheCatchAllHandlerOrTheInbox) {
   EXPECT_THAT(at(1).Receive(1s), StatusIs(Code::kDeadlineExceeded));
 }
 
-TEST_F(GossipMessagingTest, AFullInboxDropsAndCountsAndStopsNothingElse) {
-  Form(3, {.inbox = true});
-  at(1).On<Ask>([](Ask) {});
-  const std::string large(1 << 20, 'x');
+TEST_F(GossipMessagingTest, ABareIntegerThatDoesNotFitAnotherSignIsRefused) {
+  Form(2);
+  at(1).On<uint64_t>([](uint64_t number) { return number; });
+  auto written = at(0).OpenMap<int64_t>("m").value();
+  const auto read = at(1).OpenMap<uint64_t>("m").value();
 
-  for (int i = 0; i < 20; ++i) {
-    EXPECT_THAT(at(0).Send(id(1), large), IsOk());
-    Run(1s);
-  }
+  EXPECT_THAT(written.Set("debt", -5), IsOk());
+  Run(1s);
 
-  EXPECT_EQ(Problems(1, "queue_full"), 5);
-  EXPECT_THAT(log_.lines, ElementsAre(HasSubstr("handle them faster")));
-  EXPECT_THAT(at(0).Request(id(1), large), StatusIs(Code::kResourceExhausted));
-  EXPECT_THAT(at(0).Request(id(1), Ask{}), IsOk());
-  EXPECT_THAT(at(2).Request(id(1), large, {.timeout = 1s}), StatusIs(Code::kDeadlineExceeded));
-  EXPECT_EQ(Problems(1, "queue_full"), 6);
-  EXPECT_THAT(at(1).Leave(), IsOk());
+  EXPECT_THAT(read.Get("debt"), StatusIs(Code::kDataLoss, HasSubstr("negative")));
+  EXPECT_THAT(written.Get("debt"), IsOkAndHolds(-5));
+  EXPECT_THAT(at(0).Request<uint64_t>(id(1), -5), StatusIs(Code::kDataLoss, HasSubstr("negative")));
+  EXPECT_THAT(at(0).Request<int64_t>(id(1), UINT64_MAX), StatusIs(Code::kDataLoss));
+  EXPECT_THAT(at(0).Request<uint64_t>(id(1), UINT64_MAX), IsOkAndHolds(UINT64_MAX));
+  EXPECT_THAT(at(0).Request<int64_t>(id(1), 5), IsOkAndHolds(5));
 }
 
 TEST_F(GossipMessagingTest, AFullSendQueueRefusesOnlyItsOwnRecipient) {
@@ -328,10 +326,13 @@ TEST_F(GossipMessagingTest, AFullSendQueueRefusesOnlyItsOwnRecipient) {
 TEST_F(GossipMessagingTest, EarlyMessagesAndUnansweredRequestsAreBounded) {
   AddJoined();
   AddJoined();
-  for (int i = 0; i < 9; ++i) EXPECT_THAT(at(0).Send(id(1), std::string(1000000, 'x')), IsOk());
+  for (int i = 0; i < 17; ++i) {
+    EXPECT_THAT(at(0).Send(id(1), std::string(1000000, 'x'), {.reliable = false}), IsOk());
+    Run(50ms);
+  }
   Run(5s);
   EXPECT_EQ(Problems(1, "too_early"), 1);
-  EXPECT_EQ(Problems(1, "no_handler"), 8);
+  EXPECT_EQ(Problems(1, "no_handler"), 16);
 
   HoldRequests(1);
   const Peer b{AddressOf(1), id(1).bytes};

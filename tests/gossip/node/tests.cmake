@@ -1,6 +1,6 @@
 quern_cc_test(
   NAME quern_gossip_api_test
-  SRCS node/gossip_test.cc node/messaging_test.cc node/replicated_map_test.cc node/wrong_clock_test.cc
+  SRCS node/back_pressure_test.cc node/gossip_test.cc node/messaging_test.cc node/replicated_map_test.cc node/wrong_clock_test.cc
   DEPS quern::gossip quern::gossip_proto quern::gossip_testing)
 
 # The same class on sockets and threads, and in actors.

@@ -182,7 +182,7 @@ TEST_F(EnvironmentTest, TheDocumentationShowsTheDefaultOfEachVariable) {
       EXPECT_TRUE(Apply({code(1) + "=" + code(3)}).ok()) << line;
       EXPECT_TRUE(setting->access.get(options_) == initial) << line;
     } else {  // the cell says in words what an unset option means
-      EXPECT_THAT(initial.text, ::testing::AnyOf("", "0")) << line;
+      EXPECT_THAT(initial.text, ::testing::AnyOf("", "0", "0B")) << line;
     }
   }
   EXPECT_EQ(rows, AllSettings().size());

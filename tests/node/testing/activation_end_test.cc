@@ -98,6 +98,15 @@ TEST_P(ActivationEndTest, TellsKeepTheirOrderAcrossDeactivations) {
   EXPECT_TRUE(std::ranges::is_sorted(steps_)) << ::testing::PrintToString(steps_);
 }
 
+TEST_P(ActivationEndTest, TellsOutlastActivationsThatAreUnavailable) {
+  steps_ = {-1, -1, -1};
+
+  for (int i = 1; i <= 3; ++i) job().Tell(Step{.number = i});
+  cluster_.RunFor(20s);
+
+  EXPECT_THAT(steps_, ::testing::ElementsAre(1, 2, 3));
+}
+
 TEST_P(ActivationEndTest, AnEagerGrainReturnsAfterAFailureButNotAfterItsOwnEnd) {
   ASSERT_FALSE(job().Ask(Throw{}).ok());
   steps_ = {-1, -1};

@@ -120,7 +120,8 @@ TEST_P(CallOrderTest, TellIfActiveKeepsItsPlaceWhileGrainsEndAndMove) {
   cluster_.RunFor(20s);
 
   for (const auto& [key, numbers] : Recorded()) {
-    EXPECT_TRUE(std::ranges::is_sorted(numbers)) << key;
+    EXPECT_TRUE(std::ranges::is_sorted(numbers))
+        << key << ": " << *std::prev(std::ranges::is_sorted_until(numbers));
     EXPECT_EQ(std::ranges::count_if(numbers, [](int n) { return n % 2 == 0; }), kRounds + 1);
   }
 }

@@ -1,17 +1,15 @@
 // A tell that is delayed on its way is never handled after a later one of its sender.
 
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "forwarded_tells.h"
 #include "quern/quern.h"
-#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/network_inbox.h"
 #include "quern/runtime/router.h"
 #include "quern/testing/status_matchers.h"
@@ -21,119 +19,6 @@
 namespace quern::testing::late_tell_test {
 
 using namespace std::chrono_literals;
-
-struct Digit {
-  int32_t value = 0;
-};
-struct Visit {
-  bool ends = false;
-};
-struct TapeApi : Protocol<void(Digit), void(Visit)> {
-  static constexpr std::string_view kKind = "tape";
-};
-
-struct World {
-  std::map<std::string, std::string> tapes;  // the digits that each has got
-  bool has_store = true;
-  bool is_store_busy = false;  // tells wait for that without a limit
-  bool is_slow = false;        // a visit takes two seconds
-};
-
-struct Tape : Grain<TapeApi> {
-  explicit Tape(World* its_world) : world(its_world) {}
-
-  Status OnActivate() override {
-    if (world->is_store_busy) {
-      return quern::internal::WithCause(
-          WithReason(absl::UnavailableError("busy store"), Reason::kStorageUnavailable),
-          quern::internal::ErrorCause::kStoreBusy, "100");
-    }
-    if (world->has_store) return absl::OkStatus();
-    return WithReason(absl::UnavailableError("no store"), Reason::kStorageUnavailable);
-  }
-  void On(const Digit& digit) { world->tapes[id().key] += std::to_string(digit.value); }
-  void On(const Visit& visit, Context& context) {
-    if (world->is_slow) context.Sleep(2s).IgnoreError();
-    if (visit.ends) DeactivateSoon();
-  }
-
-  World* const world;
-};
-
-struct PenApi : Protocol<void(Digit), void(Visit)> {
-  static constexpr std::string_view kKind = "pen";
-};
-struct Pen : Grain<PenApi> {
-  void On(const Digit& digit, Context& context) { context.Grain<TapeApi>(id().key).Tell(digit); }
-  void On(const Visit&) { DeactivateSoon(); }
-};
-
-// Each grain is placed where it is called. Node 0 of the senders hosts no tapes.
-class ForwardedTellTest : public ::testing::Test {
- protected:
-  static constexpr int kTapes = 12;
-
-  void Start(uint64_t seed, const std::vector<std::string>& datacenters = {}) {
-    cluster_.reset();
-    world_ = {};
-    const auto configure = [this](int node, ClusterNodeOptions& options) {
-      const GrainOptions local{.placement = {.strategy = PlacementStrategy::kLocal}};
-      options.kinds = {KindOf<Pen>(local)};
-      if (node != 0 && options.datacenter != "callers")
-        options.kinds.push_back(KindOf<Tape>(local, &world_));
-    };
-    cluster_.emplace(TestClusterOptions{
-        .seed = seed, .nodes = 4, .configure = configure, .datacenters = datacenters});
-  }
-
-  template <typename Api, typename Message>
-  void TellAll(int node, const Message& message) {
-    for (int key = 0; key < kTapes; ++key)
-      cluster_->system(node).Grain<Api>(std::to_string(key)).Tell(message);
-    cluster_->RunFor(500ms);
-  }
-
-  // Leaves node 0 with routes to `first`, and that with routes to `second`, where the tapes are now.
-  void MoveTapes(int first, int second) {
-    TellAll<TapeApi>(first, Visit{});
-    TellAll<TapeApi>(0, Digit{0});
-    TellAll<TapeApi>(first, Visit{.ends = true});
-    TellAll<TapeApi>(second, Visit{});
-    TellAll<TapeApi>(first, Visit{});
-  }
-
-  // Ends the pens on node 0, whose flush ends at `host` while that still holds their last digit.
-  void LeaveADigitAt(int host) {
-    TellAll<PenApi>(0, Digit{0});
-    world_.is_slow = true;
-    TellAll<TapeApi>(host, Visit{.ends = true});
-    world_.is_slow = false;
-    world_.has_store = false;
-    TellAll<PenApi>(0, Digit{1});
-    TellAll<PenApi>(0, Visit{.ends = true});
-    cluster_->RunFor(2s);
-  }
-
-  // Lets the store return and tells the last digit, while a forwarder is paused.
-  template <typename Api>
-  void TellWhilePaused(int node, int paused) {
-    cluster_->Pause(paused);
-    cluster_->RunFor(500ms);
-    world_.has_store = true;
-    TellAll<Api>(node, Digit{2});
-    cluster_->RunFor(1s);
-    cluster_->Resume(paused);
-  }
-
-  void ExpectTapes(const ::testing::Matcher<const std::string&>& digits) {
-    cluster_->RunFor(15s);
-    EXPECT_EQ(world_.tapes.size(), size_t{kTapes});
-    EXPECT_THAT(world_.tapes, ::testing::Each(::testing::Pair(::testing::_, digits)));
-  }
-
-  World world_;
-  std::optional<TestCluster> cluster_;
-};
 
 TEST_F(ForwardedTellTest, TellsThatACrashedNodeHasPassedToAnotherForwarderComeFirst) {
   for (const int host : {1, 5}) {
@@ -264,6 +149,106 @@ TEST_F(ForwardedTellTest, TellsThatACrashedNodeHasLeftInTheFormerHolderOfAHomeCo
   cluster_->RunFor(8s);
 
   TellWhilePaused<TapeApi>(0, /*paused=*/5);
+
+  ExpectTapes("012");
+}
+
+TEST_F(ForwardedTellTest, AGrainThatMovesKeepsItsOrderHoweverLongItsTellsWait) {
+  for (const bool home_moves : {false, true}) {
+    const int host = home_moves ? 4 : 1;
+    home_moves ? Start(1, {"callers", "former", "next"}) : Start(1);
+    TellAll<TapeApi>(host, Visit{});
+    cluster_->RunFor(3s);
+    LeaveADigitAt(host);
+    world_.is_store_busy = true;
+    if (home_moves) {
+      ASSERT_THAT(cluster_->DrainDatacenter("former", "next"), IsOk());
+    }
+    cluster_->RunFor(100s);
+
+    TellWhilePaused<PenApi>(3, /*paused=*/host);
+
+    ExpectTapes("012");
+  }
+}
+
+TEST_F(ForwardedTellTest, TellsOfAForwarderThatMissesTheRollCallAreRefused) {
+  Start(1, {"callers", "former", "next"});
+  TellAll<TapeApi>(4, Visit{});
+  TellAll<PenApi>(0, Visit{});
+  cluster_->RunFor(3s);
+  LeaveADigitAt(4);
+  ASSERT_EQ(world_.tapes["0"], "0");
+  world_.is_store_busy = true;
+  ASSERT_THAT(cluster_->DrainDatacenter("former", "next"), IsOk());
+  cluster_->RunFor(8s);
+  const int joiner = cluster_->Add("next");
+  cluster_->RunFor(5s);
+  cluster_->Pause(4);
+
+  world_.is_store_busy = false;
+  world_.has_store = true;
+  TellAll<PenApi>(joiner, Digit{2});
+  cluster_->RunFor(4s);
+  cluster_->Resume(4);
+
+  ExpectTapes("02");
+}
+
+TEST_F(ForwardedTellTest, TellsInAFormerHolderThatWasCutOffNeverFollowLaterOnes) {
+  Start(1, {"callers", "former", "next"});
+  TellAll<TapeApi>(4, Visit{});
+  cluster_->RunFor(3s);
+  TellAll<TapeApi>(0, Digit{0});
+  TellAll<TapeApi>(4, Visit{.ends = true});
+  world_.is_store_busy = true;
+  TellAll<TapeApi>(0, Digit{1});
+  ASSERT_THAT(cluster_->DrainDatacenter("former", "next"), IsOk());
+  cluster_->RunFor(5s);
+  cluster_->CutBetween("former", "next");
+  cluster_->CutBetween("former", "callers");
+  world_.is_store_busy = false;
+  TellAll<TapeApi>(0, Digit{2});
+  cluster_->RunFor(25s);
+
+  cluster_->Heal();
+
+  ExpectTapes(::testing::AnyOf("012", "02"));
+}
+
+TEST_F(ForwardedTellTest, ANodeThatStartsAfterTheMoveOfAHomeNamesItsForwarders) {
+  Start(1, {"callers", "former", "next"});
+  TellAll<TapeApi>(4, Visit{});
+  cluster_->RunFor(3s);
+  LeaveADigitAt(4);
+  world_.is_store_busy = true;
+  ASSERT_THAT(cluster_->DrainDatacenter("former", "next"), IsOk());
+  cluster_->RunFor(8s);
+  const int joiner = cluster_->Add("next");
+  cluster_->RunFor(5s);
+
+  TellWhilePaused<PenApi>(joiner, /*paused=*/4);
+
+  ExpectTapes("012");
+}
+
+// The node of the pens' successors still has routes to an earlier host than the one that holds their digits.
+TEST_F(ForwardedTellTest, ATellOnAStaleRouteWaitsForALaterForwarderInTheFormerHolder) {
+  Start(1, {"callers", "former", "next"});
+  TellAll<TapeApi>(5, Visit{});
+  cluster_->RunFor(3s);
+  TellAll<TapeApi>(6, Visit{});
+  TellAll<TapeApi>(5, Visit{.ends = true});
+  TellAll<TapeApi>(4, Visit{});
+  LeaveADigitAt(4);
+  TellAll<PenApi>(6, Digit{2});
+  ASSERT_THAT(cluster_->DrainDatacenter("former", "next"), IsOk());
+  cluster_->RunFor(8s);
+
+  cluster_->Pause(4);
+  world_.has_store = true;
+  cluster_->RunFor(2s);
+  cluster_->Resume(4);
 
   ExpectTapes("012");
 }

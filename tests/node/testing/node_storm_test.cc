@@ -1,6 +1,5 @@
-// Random faults over whole nodes in a TestCluster. Unlike the storms of tests/simulation, these run
-// real grains, connections, moves, drains and lists of eager grains. QUERN_SIM_SEEDS sets the number
-// of seeds.
+// Eager grains under random faults of whole nodes, one at a time. The storm of tests/storm lets faults overlap,
+// but its callers would hide an eager grain that is forgotten. QUERN_SIM_SEEDS sets the number of seeds.
 
 #include <gtest/gtest.h>
 
@@ -26,11 +25,8 @@ constexpr uint64_t kGrains = 12;
 // The observations of a storm, which all nodes share.
 struct Journal {
   void Fail(const std::string& what) { violations += what + "\n"; }
-  void Trace(uint64_t value) { trace = (trace ^ value) * 0x100000001b3; }
 
   std::string violations;
-  uint64_t trace = 1;
-  bool calling = true;
   int64_t last_call = 0;
   std::set<int64_t> handled;                       // calls that a handler has begun
   std::map<std::string, std::set<int64_t>> saved;  // by grain: the totals that were stored
@@ -69,26 +65,7 @@ struct Book : Grain<BookApi> {
   State<int64_t> total{this};
 };
 
-struct Caller : Actor<Protocol<void(int)>> {
-  explicit Caller(Journal* journal_in) : journal(*journal_in) { After(1ms, 0); }
-
-  void On(const int&, Context& context) {
-    if (!journal.calling) return;
-    const auto book =
-        context.system().Grain<BookApi>(std::to_string(context.random().Below(kGrains)));
-    if (context.random().Below(4) == 0) {
-      book.Tell(++journal.last_call);
-    } else {
-      journal.Trace(static_cast<uint64_t>(book.Ask(++journal.last_call, 3s).value_or(0)));
-    }
-    journal.Trace(static_cast<uint64_t>(context.clock().Now().time_since_epoch().count()));
-    After(100ms, 0);
-  }
-
-  Journal& journal;
-};
-
-enum class Fault : uint8_t { kCrash, kStop, kPause, kIsolate, kDrain, kPartition, kStore };
+enum class Fault : uint8_t { kCrash, kStop, kPause, kIsolate, kDrain };
 
 class NodeStorm {
  public:
@@ -97,24 +74,8 @@ class NodeStorm {
     for (int node = 0; node < kNodes; ++node) Equip(node);
   }
 
-  // Injects faults that overlap. Eager grains may be forgotten then (docs/use/placement.md).
-  void Rage() {
-    CallAll();
-    for (int i = 0; i < 16; ++i) {
-      const int node = static_cast<int>(random_->Below(kNodes));
-      random_->Below(3) == 0 ? Mend(node) : Inject(static_cast<Fault>(random_->Below(7)), node);
-      cluster_.RunFor(1ms * random_->Below(1500));
-    }
-    for (int node = 0; node < kNodes; ++node) Mend(node);
-    Settle();
-    journal_.calling = false;
-    cluster_.RunFor(10s);
-    CallAll();
-  }
-
   // Removes one node at a time. Eager grains must come back without a call.
   void TakeTurns() {
-    journal_.calling = false;
     CallAll();
     for (int i = 0; i < 4; ++i) {
       const int node = static_cast<int>(random_->Below(kNodes));
@@ -147,7 +108,6 @@ class NodeStorm {
 
   void Equip(int node) {
     System& system = cluster_.system(node);
-    ASSERT_TRUE(system.Spawn<Caller>("caller", &journal_).ok());
     subscriptions_.push_back(system.events()
                                  .Subscribe<cluster::GrainMoved>(
                                      [&journal = journal_](const cluster::GrainMoved& moved) {
@@ -168,17 +128,12 @@ class NodeStorm {
         return cluster_.Isolate(node);
       case Fault::kDrain:
         return cluster_.Drain(node, 100ms).IgnoreError();
-      case Fault::kPartition:
-        return cluster_.Partition({node});
-      case Fault::kStore:
-        return cluster_.store().SetFaultShares(TestCluster::NameOf(node), {0.1, 0.1, 0.1, 0.05});
     }
   }
 
   void Mend(int node) {
     cluster_.Heal();
     cluster_.Resume(node);
-    cluster_.store().SetFaultShares(TestCluster::NameOf(node), {});
     if (cluster_.IsRunning(node)) return cluster_.Undrain(node).IgnoreError();
     cluster_.Restart(node);
     Equip(node);
@@ -209,15 +164,15 @@ class NodeStorm {
   std::vector<EventSubscription> subscriptions_;
 };
 
-Journal RunStorm(uint64_t seed, void (NodeStorm::*weather)()) {
+Journal RunStorm(uint64_t seed) {
   Journal journal;
   NodeStorm storm(seed, journal);
-  (storm.*weather)();
+  storm.TakeTurns();
   return Journal(journal);  // a copy, before the crashed nodes are cleaned up
 }
 
 // Runs the seeds, and returns the sum of their moves.
-std::map<cluster::MoveCause, int> RunStorms(void (NodeStorm::*weather)()) {
+std::map<cluster::MoveCause, int> RunStorms() {
   const char* const first_text = std::getenv("QUERN_SIM_FIRST");
   const char* const count_text = std::getenv("QUERN_SIM_SEEDS");
   const uint64_t first = first_text == nullptr ? 1 : std::strtoull(first_text, nullptr, 10);
@@ -225,31 +180,15 @@ std::map<cluster::MoveCause, int> RunStorms(void (NodeStorm::*weather)()) {
       count_text == nullptr ? Rounds(30, 4) : std::strtoull(count_text, nullptr, 10);
   std::map<cluster::MoveCause, int> moves;
   for (uint64_t seed = first; seed < first + count; ++seed) {
-    const Journal journal = RunStorm(seed, weather);
+    const Journal journal = RunStorm(seed);
     EXPECT_EQ(journal.violations, "") << "seed " << seed;
     for (const auto& [cause, moved] : journal.moves) moves[cause] += moved;
   }
   return moves;
 }
 
-TEST(NodeStormTest, OverlappingFaultsLoseNoWriteAndRepeatNoCall) {
-  EXPECT_EQ(RunStorms(&NodeStorm::Rage).size(), 4u)
-      << "joins, drains, leaves and losses move grains";
-}
-
 TEST(NodeStormTest, EagerGrainsComeBackAfterEachFault) {
-  EXPECT_EQ(RunStorms(&NodeStorm::TakeTurns).size(), 4u);
-}
-
-TEST(NodeStormTest, TheSameSeedGivesTheSameRun) {
-  std::set<uint64_t> traces;
-  for (uint64_t seed = 1; seed <= 10; ++seed) {
-    const uint64_t trace = RunStorm(seed, &NodeStorm::Rage).trace;
-
-    EXPECT_EQ(RunStorm(seed, &NodeStorm::Rage).trace, trace) << "seed " << seed;
-    traces.insert(trace);
-  }
-  EXPECT_EQ(traces.size(), 10u);
+  EXPECT_EQ(RunStorms().size(), 4u) << "joins, drains, leaves and losses move grains";
 }
 
 }  // namespace

@@ -215,7 +215,7 @@ TEST_F(StandingWorkTest, GrainsThatSubscribeThemselvesGetEachMessageOnceAcrossMo
   Publish(1, 3);
 
   EXPECT_THAT(scene_.prices, Each(Pair(::testing::_, ElementsAre(1, 2, 3))));
-  EXPECT_EQ(scene_.interruptions, 1);
+  EXPECT_EQ(scene_.interruptions, 0);
   EXPECT_EQ(cluster_->Stop(1), Status());
 }
 

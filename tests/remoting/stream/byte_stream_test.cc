@@ -233,6 +233,19 @@ TEST_F(ByteStreamTest, AMessageOfAnotherTypeIsNamedAndStays) {
   EXPECT_EQ(far.Receive<Order>().value().value().item, "tea");
 }
 
+TEST_F(ByteStreamTest, ABareIntegerThatDoesNotFitAnotherSignIsRefusedAndStays) {
+  auto [near, far] = Connect();
+  for (const Status& sent : {near.Send(-5), near.Send(UINT64_MAX), near.Send(uint64_t{5})})
+    ASSERT_EQ(sent, Status());
+
+  EXPECT_TRUE(absl::IsDataLoss(far.Receive<uint64_t>().status()));
+  EXPECT_EQ(far.Receive<int64_t>().value(), -5);
+  EXPECT_EQ(far.NextType().value(), Codec<uint64_t>::kName);
+  EXPECT_TRUE(absl::IsDataLoss(far.Receive<int64_t>().status()));
+  EXPECT_EQ(far.Receive<uint64_t>().value(), UINT64_MAX);
+  EXPECT_EQ(far.Receive<int64_t>().value(), 5);
+}
+
 TEST_F(ByteStreamTest, AMessageSurvivesADeadlineAtEachByte) {
   auto [near, far] = Connect();
 

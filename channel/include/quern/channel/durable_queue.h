@@ -77,6 +77,7 @@ class DurableQueue {
     if (const Status encoded = internal::EncodeToStore(value, &record.bytes); !encoded.ok()) {
       return internal::CannotStore("the value", encoded);
     }
+    record.sign = internal::SignBeside(internal::SignOf<T>(), record.bytes);
     return view_.Add(std::move(record));
   }
 
@@ -100,6 +101,8 @@ class DurableQueue {
  private:
   StatusOr<T> Decode(const DurableRecord& record) const {
     if (record.type != view_.queue.type) return absl::DataLossError("it is a " + record.type);
+    Status fits = internal::CheckSign(record.sign, internal::SignOf<T>(), record.bytes);
+    if (!fits.ok()) return fits;
     T value{};
     if (Status read = channel::DecodeStored(record.bytes, &value); !read.ok()) return read;
     return value;

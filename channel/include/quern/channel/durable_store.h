@@ -25,6 +25,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -42,6 +43,8 @@ struct DurableRecord {
   // Unless this is empty, a record that repeats the id within kDuplicateWindow is not stored again.
   std::string id = {};
   std::string topic = {};  // logs only, where it is required (topic_name.h)
+  // Tells a negative bare integer from a large unsigned one. A store returns it as it has got it.
+  std::optional<uint8_t> sign = {};
 };
 
 // The answer to a write.

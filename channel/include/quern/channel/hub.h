@@ -58,6 +58,8 @@ struct HubHooks {
   std::function<void(std::string_view name, std::string_view type)> on_queue{};
   // Gets the name of a queue with a job that keeps being postponed, and for how long that holds.
   std::function<void(std::string_view name, Duration lasting)> on_stalled{};
+  // Returns true if a grain is in quarantine. A job that has crashed its receivers may be for that grain.
+  std::function<bool()> has_quarantine{};
   // Returns the buffer that the calling actor had in this hub before its restart, or an empty handle.
   ReceiveHandle (*reopen)(const void* hub, std::string_view name, const ValueType& type,
                           const ReceiveOptions& options) = nullptr;

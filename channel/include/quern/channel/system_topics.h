@@ -86,8 +86,11 @@ class SystemTopics final : public SystemService, public Topics {
   // `resumes` is true for a stored subscription that has run before.
   Status Listen(std::string_view pattern, const topic::TopicType& type, const Target& target,
                 const SubscriptionOptions& options, const std::string& delivered_type,
-                const MakeCourier& make_courier, bool resumes = false);
+                const MakeCourier& make_courier, bool resumes = false,
+                std::shared_ptr<topic::Spool> spool = nullptr);
   Status Forget(std::string_view pattern, const std::string& type, const Target& target);
+  // Acts as Forget(), but returns the feed instead of ending it.
+  Feed Withdraw(std::string_view pattern, const std::string& type, const Target& target);
 
   System& system_;
   const std::unique_ptr<Listeners> listeners_;

@@ -43,6 +43,9 @@ namespace internal {
 struct BridgeHost;
 class TopicBridge;
 }  // namespace internal
+namespace topic {
+class Spool;
+}
 
 // The receiving end of a subscription. It works in Select() as that of any channel does. The
 // subscription ends when its last copy is closed or destroyed.
@@ -72,6 +75,10 @@ class Topics {
   // For the node of a datacenter (runtime/internal/topic_bridge.h). A hub has one bridge at a time.
   std::unique_ptr<internal::TopicBridge> OpenBridge(internal::BridgeHost host);
 
+  // For the stop of such a node: returns how long it should wait at most for messages to other datacenters,
+  // or zero once this hub carries none. Never waits.
+  Duration ExportWait() const;
+
   // For the node of a cluster: later subscriptions with a name read only while they hold its claim.
   void SetNameClaims(topic::ClaimName claim);
 
@@ -99,7 +106,7 @@ class Topics {
     if (const Status encoded = internal::EncodeToStore(value, &bytes); !encoded.ok()) {
       return internal::CannotStore("publish: the value", encoded);
     }
-    return PublishBytes(topic, topic::TypeNameOf<T>(), bytes, options);
+    return PublishBytes(topic, topic::TypeNameOf<T>(), bytes, internal::SignOf<T>(), options);
   }
   StatusOr<Published> Publish(std::string_view topic, const char* text,
                               const PublishOptions& options = {}) {
@@ -161,11 +168,13 @@ class Topics {
  protected:
   // As Subscribe(). `listener` stands for the subscription in the stats. `count_loss`, unless it
   // is null, receives a thread-safe function that counts one message of the subscription as lost.
-  // A stored subscription that `resumes` has a higher limit than kDurableSubscriptionsMax.
+  // A stored subscription that `resumes` has a higher limit than kDurableSubscriptionsMax, and a plain
+  // one has a `spool`.
   StatusOr<channel::ReceiveHandle> Open(std::string_view pattern, const topic::TopicType& type,
                                         const SubscriptionOptions& options, std::string listener,
                                         std::function<void()>* count_loss = nullptr,
-                                        bool resumes = false);
+                                        bool resumes = false,
+                                        std::shared_ptr<topic::Spool> spool = nullptr);
 
   // Refuses a durable subscription that would miss the messages of other datacenters unawares.
   Status CheckScope(std::string_view pattern, const SubscriptionOptions& options) const;
@@ -178,7 +187,8 @@ class Topics {
   struct State;
 
   StatusOr<Published> PublishBytes(std::string_view topic, std::string_view type,
-                                   std::string_view bytes, const PublishOptions& options);
+                                   std::string_view bytes, internal::Sign sign,
+                                   const PublishOptions& options);
   Status AwaitSubscribers(std::string_view topic, std::string_view type, size_t count,
                           Duration timeout);
 

@@ -32,6 +32,7 @@ struct Payload {
   std::string topic;
   int32_t tries = 0;
   std::string reason;
+  std::optional<uint8_t> sign;
 };
 
 namespace {
@@ -367,10 +368,11 @@ std::string SeekRequest(const std::string& stream, WallTime time) {
 
 std::string EncodeRecord(DurableRecord record, int tries, std::string_view reason) {
   std::string payload(1, kFormatVersion);
-  Codec<Payload>::Encode({std::move(record.type), std::move(record.bytes), std::move(record.id),
-                          std::move(record.topic), tries,
-                          std::string(reason.substr(0, durable_limits::kReasonBytesMax))},
-                         &payload);
+  Codec<Payload>::Encode(
+      {std::move(record.type), std::move(record.bytes), std::move(record.id),
+       std::move(record.topic), tries,
+       std::string(reason.substr(0, durable_limits::kReasonBytesMax)), record.sign},
+      &payload);
   return payload;
 }
 
@@ -381,7 +383,7 @@ StoredRecord DecodeRecord(std::string_view payload) {
     return {.record = {.type = std::string(kUnknownFormat), .bytes = std::string(payload)}};
   }
   return {.record = {std::move(read.type), std::move(read.bytes), std::move(read.id),
-                     std::move(read.topic)},
+                     std::move(read.topic), read.sign},
           .tries = read.tries,
           .reason = std::move(read.reason)};
 }

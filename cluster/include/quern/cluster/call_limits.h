@@ -16,7 +16,7 @@ inline constexpr size_t kCallsWaitingPerGrainMax = 100'000;
 // Locations of grains that a caller remembers.
 inline constexpr size_t kLocationsMax = 1'000'000;
 
-// Times that a call follows a grain that has moved. Then it fails.
+// Times that a call follows a grain that has moved without a pause. Then it backs off, until its deadline.
 inline constexpr int kCallRedirectsMax = 3;
 
 // A tell is dropped if its grain has not been located after this time.

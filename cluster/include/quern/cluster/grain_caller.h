@@ -6,8 +6,8 @@
 //   TellResult sent = caller.Route(GrainId("cart", "alice"), std::move(message));
 //
 // A message that is guaranteed not to have run is sent again within the ask's deadline: if the
-// grain has moved (at most `redirects_max` times), or if its node could not be reached (with
-// backoff). If the outcome is unknown, the asker gets DEADLINE_EXCEEDED and decides. A tell waits
+// grain has moved (with backoff after `redirects_max` times), or if its node could not be reached
+// (with backoff). If the outcome is unknown, the asker gets DEADLINE_EXCEEDED and decides. A tell waits
 // longer, up to `tell_patience`, if its grain's activations end too soon or the state store is
 // busy.
 //
@@ -74,6 +74,10 @@ class Locator {
   // Returns true if the home of this term has moved on, and the datacenter that held it is unreachable. Executor only.
   virtual bool IsFormerHolderUnreachable(uint64_t /*term*/) { return false; }
 
+  // Returns false if a forwarded tell that was accepted in this term of its grain's home must not reach a later term,
+  // because later tells of its sender may have arrived there. Thread-safe.
+  virtual bool AdmitsForwarded(uint64_t /*term*/) { return true; }
+
   // Returns true if a host for which LevelOf() has no answer may lack this level. Executor only.
   virtual bool MayFindHostsBelow(uint32_t /*level*/) { return false; }
 
@@ -127,7 +131,10 @@ class GrainCaller {
 
   // Sends on a message from a peer, because the activation `addressed` is not here. It waits for room
   // instead of being refused. Thread-safe.
-  void Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message);
+  void Forward(const GrainId& id, const Epoch& addressed, RemoteMessage message,
+               const remoting::ProcessId& from = {});
+  // Returns true if messages of that peer for an activation that has ended may wait here. Thread-safe.
+  bool HoldsFrom(const GrainId& id, const remoting::ProcessId& from);
 
   // Calls `done` once the messages that were forwarded after the activation `addressed` have reached
   // the grain's latest host; with a zero epoch, all messages. `reached` is the activation there, or
@@ -162,6 +169,10 @@ class GrainCaller {
 
   // Returns a function that tells whether every call in progress now has ended. Thread-safe.
   std::function<bool()> EarlierCallsHaveEnded();
+
+  // Has the peers whose asks this node has forwarded fetch the replies from the new hosts. These calls then
+  // end here. It applies to the asks that have been sent so far. Executor only.
+  void HandBackAsks();
 
   // Fails waiting and later messages with UNAVAILABLE. Executor only.
   void Stop();

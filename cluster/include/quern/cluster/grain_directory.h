@@ -91,6 +91,12 @@ class DirectoryPort {
   // Deactivates a grain only for the sake of balance, so that it may wait for a moment without work.
   virtual void Rebalance(const GrainId& id, const Status& why) { Deactivate(id, why); }
 
+  // Calls `done` on the executor once the messages that `host` forwards for its activation have arrived or never will.
+  virtual void FlushForwarder(const GrainId& /*id*/, const Location& /*host*/,
+                              const std::function<void()>& done) {
+    done();
+  }
+
   // Returns true if the grain has a home that can fail over. Before it is placed, FindTerm() then
   // yields the Epoch::home_term, or why this datacenter may not activate it. `done` runs on the
   // executor, never within the call.
@@ -219,8 +225,12 @@ class GrainDirectory {
   Epoch HostedEpoch(const GrainId& id) const;
 
   // Announces that messages for the grain wait here, so that callers which locate its next activation
-  // get this one as Location::previous. Call it before OnDeactivated().
-  void AnnounceForwarding(const GrainId& id);
+  // get this one as Location::previous. Call OnDeactivated() when `done` runs: the owner then has the announcement.
+  void AnnounceForwarding(const GrainId& id, std::function<void()> done = [] {});
+  // Announces that for any activation of this process.
+  void AnnounceForwarding(const GrainId& id, const Epoch& epoch);
+  // Calls `visit` for each activation that this member has announced and not flushed since.
+  void ForEachAnnounced(const std::function<void(const GrainId&, const Epoch&)>& visit) const;
 
   // Returns true if a grain here could move to another member, were this one drained.
   bool CanMove(const GrainId& id) const;

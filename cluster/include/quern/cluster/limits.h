@@ -89,7 +89,7 @@ inline constexpr size_t kHeldMessagesMax = 10'000;
 // Activations in one report. So many are certain to fit into a message of 4 MiB.
 inline constexpr size_t kReportActivationsMax = 4'000;
 
-// Ended activations that a host keeps reporting until their owner has confirmed.
+// Ended activations that a host reports at a time, until their owner has confirmed.
 inline constexpr size_t kUnregistersMax = 100'000;
 
 // Hosts that an owner tries for one placement before it fails the callers.

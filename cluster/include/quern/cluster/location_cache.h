@@ -17,7 +17,9 @@
 #define QUERN_CLUSTER_LOCATION_CACHE_H_
 
 #include <array>
+#include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <iosfwd>
 #include <list>
 #include <memory>
@@ -78,9 +80,15 @@ class LocationCache {
 
   // Removes all entries of a process that has left the view. Thread-safe.
   void EraseProcess(const remoting::ProcessId& process);
-  // Apply Erase() to all its entries, and remove those that are retired. Thread-safe.
+  // Applies Erase() to all its entries. Thread-safe.
   void RetireProcess(const remoting::ProcessId& process);
-  void EraseRetired(const remoting::ProcessId& process);
+
+  // Advances the age of one of kLocationShards, and removes its entries that were not used during more than
+  // kAgeMax such calls. A small shard keeps them. Returns how many it has removed. Thread-safe.
+  static constexpr uint32_t kAgeMax = 3;
+  size_t Age(size_t shard);
+  // Returns true if some shard was not small when it was last changed or aged. Thread-safe.
+  bool is_large() const { return large_shards_.load() > 0; }
 
   // Returns the number of entries. Thread-safe.
   size_t size() const;
@@ -91,6 +99,7 @@ class LocationCache {
     Location location;
     bool told = false;
     bool retired = false;
+    uint32_t used_at = 0;  // the age of its shard
 
     // Returns false if nothing needs the entry any more.
     bool Retire() { return retired = told && !location.is_local; }
@@ -101,6 +110,8 @@ class LocationCache {
     mutable absl::Mutex mutex;
     Order order ABSL_GUARDED_BY(mutex);
     std::unordered_map<GrainId, Order::iterator, GrainIdHash> by_id ABSL_GUARDED_BY(mutex);
+    uint32_t age ABSL_GUARDED_BY(mutex) = 0;
+    bool is_large ABSL_GUARDED_BY(mutex) = false;
   };
 
   static size_t PlaceOf(const GrainId& id);
@@ -111,6 +122,7 @@ class LocationCache {
 
   const size_t shard_capacity_;
   std::array<Shard, kLocationShards> shards_;
+  std::atomic<int> large_shards_{0};
 };
 
 }  // namespace quern::cluster

@@ -96,15 +96,26 @@ class NodeExtension : public Locator {
   // Returns true if the home of this term is known to have moved on.
   virtual bool IsSuperseded(uint64_t /*term*/) { return false; }
 
-  // Returns the other datacenters that this node has lately seen lose the home of a term.
-  struct FormerHolders {
-    std::vector<std::string> datacenters;
-    uint64_t base_term = 0;  // stands for that home, and is below all its terms
-  };
-  virtual FormerHolders FormerHoldersOf(uint64_t /*term*/) { return {}; }
+  // Returns true if the home of this term has had an earlier one. Any thread.
+  virtual bool HasMoved(uint64_t /*term*/) { return false; }
+  // Returns a number that stands for the home of this term. Any thread.
+  virtual uint64_t BaseTermOf(uint64_t /*term*/) { return 0; }
 
-  // Returns true if a home has lately moved to this datacenter. Any thread.
-  virtual bool HasNewHome() { return false; }
+  // Returns the other datacenters that may have held the home of a term; nothing while this node starts or stops.
+  struct FormerHolder {
+    std::string datacenter;
+    uint64_t next_term = 0;  // it has held only earlier ones
+    uint64_t floor = 0;      // the home needs it if this datacenter is given up
+    bool is_unreachable = false;
+    std::optional<remoting::PeerAddress>
+        last_member{};  // of an inactive one; it may still be leaving
+  };
+  virtual std::optional<std::vector<FormerHolder>> FormerHoldersOf(uint64_t /*term*/) {
+    return std::vector<FormerHolder>();
+  }
+
+  // Returns the terms in which this node has first seen the homes that had moved before; nothing until it knows all homes.
+  virtual std::optional<std::vector<uint64_t>> FirstSeenTerms() { return std::vector<uint64_t>(); }
 
   // Act as GrainDirectory::Inspect() and System::Explain() for a grain of any datacenter.
   virtual void Inspect(const GrainId& id, Time deadline,

@@ -17,7 +17,9 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "quern/cluster/control_plane.h"
@@ -46,6 +48,16 @@ std::string CensusIdText(uint64_t id);
 void FindOtherCensusId(ControlPlane& plane, const std::string& cluster, uint64_t expected_id,
                        Duration timeout, std::function<void(StatusOr<uint64_t>)> done);
 
+// A process that others ask for its evidence of a loss, and that asks them.
+struct WitnessOptions {
+  std::string name;     // for messages
+  Duration lease;       // the others wait so long for its answer
+  std::string process;  // the argument of their `has_exited`, which is false in doubt
+  std::function<bool(const std::string& process)> has_exited;
+  // Until this returns true, the process claims only records of its own, and waits for no witness. Thread-safe.
+  std::function<bool()> may_serve = [] { return true; };
+};
+
 struct StoreGuardOptions {
   std::string cluster;
   std::string name = "control_plane";  // of the plane, for logs and metrics
@@ -65,11 +77,13 @@ struct StoreGuardOptions {
   std::vector<std::string> accepted_losses = {};  // their ids, which StoreHealth::loss ends with
   // Is called when this guard begins to report a loss. It must not block.
   std::function<void()> on_loss = nullptr;
+  std::optional<WitnessOptions> witness = {};  // only counts if the plane reports interruptions
 };
 
 struct StoreHealth {
   std::string loss = {};     // how the loss has shown; empty if there is none, or it is accepted
   std::string failure = {};  // the last error, once all calls have failed for kStoreFailingAfter
+  std::string damage = {};   // the last grain whose record the store cannot read, while that lasts
 };
 
 class StoreGuard {
@@ -93,8 +107,14 @@ class StoreGuard {
   // Audits the store. OK means that a record which was missing before this call has never existed, or
   // that its loss is accepted. Calls that wait together share one audit.
   //   DATA_LOSS    The store has lost records. The message names the ways out.
-  //   UNAVAILABLE  The store did not answer in time.
+  //   UNAVAILABLE  The store, or another witness, did not answer in time.
   virtual void Verify(Duration timeout, Done done) = 0;
+
+  // The same, but it waits for no other witness. That suffices for a save, which names the revision that it expects.
+  virtual void VerifyForSave(Duration timeout, Done done) { Verify(timeout, std::move(done)); }
+
+  // Returns true while each claim needs Verify(), even with Finding::kIntact.
+  virtual bool AwaitsWitnesses() const { return false; }
 
   // Accepts the loss, and returns how it had shown; "" if there is none.
   //   DEADLINE_EXCEEDED  The store did not answer in time. The loss may have been accepted.
@@ -110,6 +130,9 @@ class StoreGuard {
   // Makes the census count the records that this process has created. Fails as AcceptLoss().
   virtual void Flush(Duration timeout, Done done) = 0;
 
+  // Flushes for the last time, so that no other process waits for this one any more.
+  virtual void Leave(Duration timeout, Done done) { Flush(timeout, std::move(done)); }
+
   // A state store reports the outcome of each write. `creates` is true if it expected no record.
   virtual void NoteWrite(CasOutcome outcome, bool creates) = 0;
 
@@ -121,6 +144,9 @@ class StoreGuard {
 
   // A writer reports the revision of each write with CasResult::adds_record, at most once.
   virtual void NoteCreated(uint64_t /*revision*/) {}
+
+  // A state store reports that the plane has answered the read of a grain's record with DATA_LOSS.
+  virtual void NoteDamaged(const std::string& /*grain*/, const std::string& /*key*/) {}
 
   virtual const std::string& name() const = 0;
   virtual StoreHealth health() const = 0;

@@ -208,6 +208,7 @@ StatusOr<StreamSummary> ParseStreamSummary(std::string_view text) {
     return absl::UnavailableError("the stream has no leader: most of its servers must be up");
   }
   if (group != nullptr) summary.leader = TextOf(*group, "leader");
+  if (group != nullptr) summary.leader_since = TextOf(*group, "leader_since");
   for (const json::value& replica :
        group == nullptr ? json::array() : ArrayOf(*group, "replicas")) {
     const json::object* const fields = replica.if_object();

@@ -75,6 +75,7 @@ struct StreamSummary {
     Duration silent_for = {};
   };
   std::string leader;
+  std::string leader_since;  // empty for a single replica, and on older servers
   std::vector<Follower> followers;
 };
 

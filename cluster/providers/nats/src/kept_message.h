@@ -23,6 +23,20 @@ inline Status UnreadableRecords(const NatsBucket& bucket, const std::string& whi
       "(docs/operate/backup.md)");
 }
 
+// Answers with true if the stream has a message of the key, whether or not it can read that.
+inline void AskIfListed(NatsRequests& requests, const NatsBucket& bucket, const std::string& key,
+                        Duration timeout, std::function<void(const StatusOr<bool>&)> done) {
+  auto took = [done = std::move(done)](const NatsAnswer& answer) {
+    if (answer.kind != NatsAnswer::Kind::kAnswered) return done(NoAnswer(answer));
+    const StatusOr<StreamSummary> summary = ParseStreamSummary(answer.text);
+    if (!summary.ok()) return done(absl::UnavailableError(summary.status().message()));
+    done(!summary->subjects.empty());
+  };
+  requests.Send({.subject = "$JS.API.STREAM.INFO." + bucket.stream,
+                 .payload = StreamSummaryRequest(bucket.Subject(key))},
+                timeout, std::move(took));
+}
+
 // Acts as ReadLastMessage(), but asks for the subject of a missing message. A writer may create or replace the
 // message between the two requests, so they are repeated.
 //   DATA_LOSS  The server lists the subject, and does not return its message.
@@ -42,16 +56,11 @@ inline void ReadKeptMessage(NatsLoop& loop, NatsRequests& requests, const NatsBu
       if (waited.kind != NatsAnswer::Kind::kTimedOut) return done(NoAnswer(waited));
       ReadKeptMessage(loop, requests, bucket, key, left(), done, tries + 1);
     };
-    const auto listed = [=, &requests](const NatsAnswer& answer) {
-      if (answer.kind != NatsAnswer::Kind::kAnswered) return done(NoAnswer(answer));
-      const StatusOr<StreamSummary> summary = ParseStreamSummary(answer.text);
-      if (!summary.ok()) return done(absl::UnavailableError(summary.status().message()));
-      if (summary->subjects.empty()) return done(last);
+    AskIfListed(requests, bucket, key, left(), [=, &requests](const StatusOr<bool>& is_listed) {
+      if (!is_listed.ok()) return done(is_listed.status());
+      if (!*is_listed) return done(last);
       requests.Wait((tries - 1) * kNatsReadPauseMin, again);
-    };
-    requests.Send({.subject = "$JS.API.STREAM.INFO." + bucket.stream,
-                   .payload = StreamSummaryRequest(bucket.Subject(key))},
-                  left(), listed);
+    });
   };
   ReadLastMessage(requests, bucket, key, timeout, std::move(took));
 }

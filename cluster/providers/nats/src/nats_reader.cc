@@ -1,5 +1,6 @@
 #include "nats_reader.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -7,6 +8,12 @@
 #include "nats_listing.h"
 
 namespace quern::cluster {
+namespace {
+
+// The next state is expected to be missing from half of this on.
+constexpr int kNatsMissesMax = 4;
+
+}  // namespace
 
 template <typename T, typename Read>
 void NatsReader::Answer(BatchJournal::Reading reading, T found, Time deadline,
@@ -22,12 +29,36 @@ void NatsReader::Answer(BatchJournal::Reading reading, T found, Time deadline,
                    });
 }
 
+// The list of subjects alone shows that a record is missing, and a read alone that it exists. So the more likely
+// request goes first.
 void NatsReader::Get(const NatsBucket& bucket, const std::string& key, Duration timeout,
                      ControlPlane::GetCallback done) {
+  if (&bucket != &states_ || 2 * misses_ < kNatsMissesMax)
+    return ReadRecord(bucket, key, timeout, std::move(done));
+  auto took = [this, &bucket, key, deadline = TimeAfter(loop_.clock().Now(), timeout),
+               done = std::move(done)](const StatusOr<bool>& is_listed) {
+    if (is_listed.ok() && !*is_listed) {
+      NoteRead(bucket, /*is_missing=*/true);
+      return done(absl::NotFoundError("no message found"));
+    }
+    const Duration left = deadline - loop_.clock().Now();
+    if (left > Duration::zero()) return ReadRecord(bucket, key, left, done);
+    done(is_listed.ok() ? absl::DeadlineExceededError("no time is left") : is_listed.status());
+  };
+  AskIfListed(requests_, bucket, key, timeout, std::move(took));
+}
+
+void NatsReader::NoteRead(const NatsBucket& bucket, bool is_missing) {
+  if (&bucket == &states_) misses_ = std::clamp(misses_ + (is_missing ? 1 : -1), 0, kNatsMissesMax);
+}
+
+void NatsReader::ReadRecord(const NatsBucket& bucket, const std::string& key, Duration timeout,
+                            ControlPlane::GetCallback done) {
   ReadKeptMessage(loop_, requests_, bucket, key, timeout,
                   [this, &bucket, key, reading = journal_.BeginReading(),
                    deadline = TimeAfter(loop_.clock().Now(), timeout),
                    done = std::move(done)](StatusOr<StoredMessage> last) mutable {
+                    NoteRead(bucket, absl::IsNotFound(last.status()));
                     if (last.ok() && last->deleted) last = absl::NotFoundError("deleted");
                     if (!last.ok()) return done(last.status());
                     reading.Add(*last);

@@ -12,8 +12,9 @@ namespace quern::cluster {
 
 class NatsReader {
  public:
-  NatsReader(NatsLoop& loop, NatsRequests& requests, BatchJournal& journal)
-      : loop_(loop), requests_(requests), journal_(journal) {}
+  NatsReader(NatsLoop& loop, NatsRequests& requests, BatchJournal& journal,
+             const NatsBucket& states)
+      : loop_(loop), requests_(requests), journal_(journal), states_(states) {}
 
   // These implement their namesakes in ControlPlane.
   void Get(const NatsBucket& bucket, const std::string& key, Duration timeout,
@@ -22,6 +23,10 @@ class NatsReader {
             ControlPlane::ListCallback done);
 
  private:
+  void ReadRecord(const NatsBucket& bucket, const std::string& key, Duration timeout,
+                  ControlPlane::GetCallback done);
+  void NoteRead(const NatsBucket& bucket, bool is_missing);
+
   // Passes `found` to `done`, or calls `read_again` with the time that is left.
   template <typename T, typename Read>
   void Answer(BatchJournal::Reading reading, T found, Time deadline,
@@ -30,6 +35,8 @@ class NatsReader {
   NatsLoop& loop_;
   NatsRequests& requests_;
   BatchJournal& journal_;
+  const NatsBucket& states_;
+  int misses_ = 0;  // rises with each state that is missing, and falls with each other one
 };
 
 }  // namespace quern::cluster

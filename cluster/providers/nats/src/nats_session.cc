@@ -453,8 +453,9 @@ void NatsControlPlane::Session::TookCount(Table table, const StreamSummary& summ
                                           Duration timeout, const CountCallback& done) {
   const RecordCount count{summary.keys, summary.last_sequence, {}, /*includes_deleted=*/true};
   if (table != Table::kState) return done(count);
-  const std::string before = std::exchange(state_leader_, summary.leader);
-  if (!before.empty() && before != summary.leader) OnInterrupted();
+  const std::string before = std::exchange(state_leader_, summary.leader + summary.leader_since);
+  if (!before.empty() && before != state_leader_) OnInterrupted();
+  if (interruptions_.IsBeingChecked()) witness_.Doubt();  // another node may have seen one
   witness_.Check(count.revision, timeout, [this, count, done](const StatusOr<bool>& is_lost) {
     if (!is_lost.ok()) return done(is_lost.status());
     if (*is_lost) WentBack(bucket(Table::kState), count.revision);

@@ -105,7 +105,7 @@ class NatsControlPlane::Session {
   std::atomic<size_t> value_bytes_max_{SIZE_MAX};
   BatchJournal journal_{{loop_, requests_, bucket(Table::kState)}};
   NatsBatcher batcher_{loop_, requests_, bucket(Table::kState), journal_, value_bytes_max_};
-  NatsReader reader_{loop_, requests_, journal_};
+  NatsReader reader_{loop_, requests_, journal_, bucket(Table::kState)};
   const std::shared_ptr<Tether> tether_;
   internal::Interruptions interruptions_;
   std::atomic<bool> store_recreated_{false};

@@ -24,6 +24,7 @@
 #include "quern/runtime/retry_after.h"
 #include "quern/runtime/system.h"
 #include "quern/runtime/transaction.h"
+#include "quern/workflow/internal/value.h"
 
 namespace quern {
 
@@ -46,19 +47,19 @@ struct StepPolicy {
 namespace workflow {
 
 class Replay;
-using Bytes = StatusOr<std::string>;
 
 bool IsTransient(const Status& status);
 // Returns an error that stalls the workflow if a step or Run() returns it.
 Status Unstorable(const Status& why);
 
-inline Bytes ToBytes(const Status& result) { return result.ok() ? Bytes(std::string()) : result; }
+inline Bytes ToBytes(const Status& result) { return result.ok() ? Bytes(Value()) : result; }
 template <typename T>
 Bytes ValueToBytes(const T& value) {
   std::string bytes;
   if (Status encoded = internal::EncodeToStore(value, &bytes); !encoded.ok())
     return Unstorable(encoded);
-  return bytes;
+  const internal::Sign sign = internal::SignBeside(internal::SignOf<T>(), bytes);
+  return Value{std::move(bytes), sign};
 }
 template <typename T>
 Bytes ToBytes(const StatusOr<T>& result) {
@@ -71,7 +72,10 @@ Result FromBytes(const Bytes& bytes) {
   if constexpr (!std::is_same_v<Result, Status>) {
     if (bytes.ok()) {
       typename Result::value_type value{};
-      if (Status read = Codec<decltype(value)>::Decode(*bytes, &value); !read.ok()) return read;
+      Status read =
+          internal::CheckSign(bytes->sign, internal::SignOf<decltype(value)>(), bytes->bytes);
+      if (read.ok()) read = Codec<decltype(value)>::Decode(bytes->bytes, &value);
+      if (!read.ok()) return read;
       return Result(std::move(value));
     }
   }

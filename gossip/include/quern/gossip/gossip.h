@@ -90,13 +90,13 @@ class Gossip {
   // Looks for seeds now, and not only in the next round of discovery.
   void Rediscover();
 
-  // Delivers what was sent, announces that this member leaves, and stops it for good. Handlers that
-  // have begun are waited for, unless one of them is the caller; no others begin. Idempotent.
+  // Delivers what was sent, announces that this member leaves, handles what has arrived, and stops
+  // it for good. Handlers that have begun are waited for, unless one of them is the caller. Idempotent.
   // The `left` event includes the latest 512 bytes of metadata changes. A peer that lacks more
   // keeps its older copy, because a leave waits for no fetch. Erasing a key counts as a change of
   // all keys.
-  //   DEADLINE_EXCEEDED  No peer has acknowledged it within Timing::leave_timeout, or one has not
-  //                      confirmed the last messages.
+  //   DEADLINE_EXCEEDED  No peer has acknowledged it within Timing::leave_timeout, or the last
+  //                      messages were not confirmed or handled in that time.
   Status Leave();
 
   // Stops as Leave() does, but without a word, so peers see a failure. It is meant for tests.
@@ -163,10 +163,10 @@ class Gossip {
   //   NOT_FOUND           There is no such member.
   //   UNAVAILABLE         It has failed or left, or there is no quorum.
   //   INVALID_ARGUMENT    The message is too large, or nested too deeply.
-  //   RESOURCE_EXHAUSTED  Too much is queued for the recipient; back off.
+  //   RESOURCE_EXHAUSTED  Too much is queued for a recipient, or waits for its handlers; back off.
 
   // Queues a message for one member. Messages and requests to one member arrive in order. They are
-  // lost only if the connection fails, or if the recipient's queue is full.
+  // lost only if the connection fails, or if the recipient ends first.
   Status Send(const MemberId& to, const Payload& message, const CallOptions& options = {});
 
   // As Send() to each recipient. The failure of one does not affect the others.

@@ -21,6 +21,7 @@
 #include "quern/gossip/member.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/codec.h"
+#include "quern/runtime/internal/sign.h"
 #include "quern/runtime/status.h"
 
 namespace quern::gossip {
@@ -47,10 +48,11 @@ class Payload {
   Payload(const char* text) : Payload(std::string_view(text)) {}
 
   // Returns a payload of bytes that are encoded already.
-  static Payload Raw(std::string_view type, std::string bytes) {
+  static Payload Raw(std::string_view type, std::string bytes, ::quern::internal::Sign sign = {}) {
     Payload payload;
     payload.type_ = type;
     payload.bytes_ = std::move(bytes);
+    payload.sign_ = sign;
     return payload;
   }
 
@@ -60,6 +62,8 @@ class Payload {
     Payload payload = Raw(TypeOf<T>(), {});
     payload.valid_ = ::quern::internal::EncodeBytes(value, &payload.bytes_) &&
                      ::quern::internal::CheckEnumsIn<T>(payload.bytes_).ok();
+    if constexpr (std::is_integral_v<T>)
+      payload.sign_ = ::quern::internal::SignBeside(::quern::internal::SignOf<T>(), payload.bytes_);
     return payload;
   }
 
@@ -72,10 +76,14 @@ class Payload {
 
   // Decodes the value.
   //   INVALID_ARGUMENT  It has another type. The message names both.
-  //   DATA_LOSS         Its bytes are malformed.
+  //   DATA_LOSS         Its bytes are malformed, or it is a number that T cannot hold.
   template <typename T>
   StatusOr<T> As() const {
     if (Status same = CheckType(TypeOf<T>()); !same.ok()) return same;
+    if (sign_.has_value()) {
+      Status fits = ::quern::internal::CheckSign(sign_, ::quern::internal::SignOf<T>(), bytes_);
+      if (!fits.ok()) return fits;
+    }
     T value{};
     if (Status read = Codec<T>::Decode(bytes_, &value); !read.ok()) return read;
     return value;
@@ -87,6 +95,7 @@ class Payload {
   }
   const std::string& type() const { return type_; }
   const std::string& bytes() const { return bytes_; }
+  ::quern::internal::Sign sign() const { return sign_; }  // for Raw()
   // Returns false if the value was nested too deeply, or has an enum whose name is unknown (codec.h).
   bool valid() const { return valid_; }
 
@@ -95,6 +104,7 @@ class Payload {
 
   std::string type_ = "void";
   std::string bytes_;
+  ::quern::internal::Sign sign_;
   bool valid_ = true;
 };
 

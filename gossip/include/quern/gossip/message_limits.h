@@ -18,16 +18,19 @@ namespace limits {
 inline constexpr size_t kMessageOverheadBytes = 256;
 inline constexpr size_t kTypeNameBytesMax = 255;
 inline constexpr int kJsonDepthMax = 100;
-inline constexpr size_t kErrorBytesMax = 4096;             // of a handler; a longer text is cut
-inline constexpr size_t kPeerQueueBytesMax = 16u << 20;    // unsent to, or unhandled from, one peer
-inline constexpr size_t kAllQueuesBytesMax = 256u << 20;   // the same for all peers together
+inline constexpr size_t kErrorBytesMax = 4096;            // of a handler; a longer text is cut
+inline constexpr size_t kPeerQueueBytesMax = 16u << 20;   // unsent to, or unhandled from, one peer
+inline constexpr size_t kAllQueuesBytesMax = 256u << 20;  // the same for all peers together
+// Beyond those two, a recipient holds its senders, and keeps what they have already accepted up to this size.
+inline constexpr size_t kPeerOverdraftBytesMax = 64u << 20;
+inline constexpr Duration kHoldMax = std::chrono::seconds(10);  // unless it is renewed
+inline constexpr size_t kHoldsMax = 1 << 16;  // pairs of a peer and a type, in each direction
 inline constexpr size_t kUnansweredRequestsMax = 1 << 16;  // that this member has received
 inline constexpr size_t kRecentDatagramsMax = 4096;        // remembered, to drop their duplicates
 
 // A message can arrive before the news that its sender has joined, or, right after the start, before
 // its handler is set. It then waits for this long.
 inline constexpr Duration kEarlyMessageWait = std::chrono::seconds(2);
-inline constexpr size_t kEarlyMessageBytesMax = 8u << 20;  // all of them
 
 // Handlers that wait at one time, each on a thread. At this number, the next one starts when one of
 // them has returned.

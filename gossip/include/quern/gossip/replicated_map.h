@@ -58,8 +58,8 @@ class ReplicatedMapBase {
 
  protected:
   Status Write(std::string_view key, const Payload& value);
-  StatusOr<std::string> Read(std::string_view key) const;
-  Registration Watch(std::function<void(const std::string&, StatusOr<std::string>)> callback) const;
+  StatusOr<Payload> Read(std::string_view key) const;
+  Registration Watch(std::function<void(const std::string&, StatusOr<Payload>)> callback) const;
 
  private:
   std::shared_ptr<MapService> service_;
@@ -84,15 +84,15 @@ class ReplicatedMap : public ReplicatedMapBase {
   // Calls `callback` as a handler, for each present key and then for each that changes, with the
   // result of Get(). Changes of one key that follow quickly may be reported as one.
   Registration OnChange(std::function<void(const std::string&, StatusOr<V>)> callback) const {
-    return Watch([callback = std::move(callback)](const std::string& key, auto bytes) {
-      callback(key, Decode(std::move(bytes)));
+    return Watch([callback = std::move(callback)](const std::string& key, const auto& value) {
+      callback(key, Decode(value));
     });
   }
 
  private:
-  static StatusOr<V> Decode(StatusOr<std::string> bytes) {
-    if (!bytes.ok()) return bytes.status();
-    return Payload::Raw({}, *std::move(bytes)).As<V>();
+  static StatusOr<V> Decode(const StatusOr<Payload>& value) {
+    if (!value.ok()) return value.status();
+    return value->As<V>();
   }
 };
 

@@ -30,6 +30,7 @@
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/codec.h"
+#include "quern/runtime/internal/sign.h"
 #include "quern/runtime/status.h"
 
 namespace quern::remoting {
@@ -85,17 +86,18 @@ class ByteStream {
     const Status encoded = internal::EncodeBytes(message, &body)
                                ? internal::CheckEnumsIn<M>(body)
                                : absl::InvalidArgumentError("is nested too deeply");
-    if (encoded.ok()) return SendEncoded(Codec<M>::kName, std::move(body));
+    if (encoded.ok()) return SendEncoded(Codec<M>::kName, std::move(body), internal::SignOf<M>());
     return internal::CannotStore("cannot send " + std::string(Codec<M>::kName) + ": it", encoded);
   }
 
   // Reads the next message. Returns nothing at the clean end. Waits.
   //   INVALID_ARGUMENT  The message is too large, or has another type. The error names both types,
   //                     and the message stays in the stream.
-  //   DATA_LOSS         The bytes are not a message, or end within one.
+  //   DATA_LOSS         The bytes are not a message, or end within one, or are a number that M cannot hold.
   template <HasCodec M>
   StatusOr<std::optional<M>> Receive() {
-    const StatusOr<std::optional<std::string>> body = ReceiveEncoded(Codec<M>::kName);
+    const StatusOr<std::optional<std::string>> body =
+        ReceiveEncoded(Codec<M>::kName, internal::SignOf<M>());
     if (!body.ok()) return body.status();
     if (!body->has_value()) return std::optional<M>();
     std::optional<M> message(std::in_place);
@@ -131,8 +133,8 @@ class ByteStream {
   void WhenWritable(std::function<void()> wake);
 
  private:
-  Status SendEncoded(std::string_view type, std::string body);
-  StatusOr<std::optional<std::string>> ReceiveEncoded(std::string_view type);
+  Status SendEncoded(std::string_view type, std::string body, internal::Sign sign);
+  StatusOr<std::optional<std::string>> ReceiveEncoded(std::string_view type, internal::Sign sign);
 
   std::shared_ptr<StreamPipe> pipe_;  // shared with the executor
   std::unique_ptr<MessageReader> messages_;

@@ -6,7 +6,8 @@
 //
 // Each System reports crashes in its handlers (SystemOptions::crash_reporter) if the program has no
 // signal handler of its own; one that it installs later replaces this one. Then the program dies of
-// the same signal, with the same core. InstallCrashReporter() covers all threads, also if the
+// the same signal, with the same core. A ClusterNode first stores which grain has crashed
+// (docs/operate/quarantine.md). InstallCrashReporter() covers all threads, also if the
 // program has a signal handler already:
 //
 //   int main() {

@@ -1,5 +1,5 @@
 // Asks for programs that are not made of actors: the answer arrives in a std::future, in a
-// callback, or in a C++20 coroutine. For Asio see quern/remoting/asio_bridge.h. In a handler, use
+// callback, or in a coroutine. For Asio see quern/remoting/asio_bridge.h. In a handler, use
 // Ref::Ask(): waiting for a future there blocks the worker, whose timers then stand still, and with
 // them the timeout of the ask, so that the wait may never end.
 //

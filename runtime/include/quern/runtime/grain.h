@@ -82,7 +82,7 @@ struct GrainOptions {
   std::string kind = {};  // empty: the Api's kKind
   // An activation ends after this long without a message. kNeverIdle: it stays. While messages
   // arrive, a timeout below 100 ms is checked only every 100 ms. Open Deferreds and asks under way
-  // count as messages until they end.
+  // count as messages until they end. When memory is low, an idle grain ends earlier (eviction.h).
   Duration idle_timeout = kGrainIdleDefault;
   // False: the ticks of the grain's timers do not count as messages for `idle_timeout`, and an idle
   // grain does not wait for those of After().

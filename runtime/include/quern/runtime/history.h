@@ -76,9 +76,13 @@ std::string_view NameOfEvent() {
   return Codec<E>::kName;
 }
 
+template <typename E>
+inline constexpr HistoryEventType kHistoryEventType{&NameOfEvent<E>, LayoutSchema<E>(),
+                                                    SignOf<E>()};
+
 template <typename... Events>
 inline constexpr std::array<HistoryEventType, sizeof...(Events)> kEventTypes = {
-    HistoryEventType{&NameOfEvent<Events>, LayoutSchema<Events>()}...};
+    kHistoryEventType<Events>...};
 
 template <typename... Events>
 struct EventTypesOf {
@@ -110,7 +114,7 @@ class History {
     static_assert((std::same_as<E, Events> || ...), "this type is not among the listed events");
     std::string bytes;
     const Status encoded = internal::EncodeToStore(event, &bytes);
-    log_.Append(Codec<E>::kName, internal::LayoutSchema<E>(), std::move(bytes), encoded);
+    log_.Append(internal::kHistoryEventType<E>, std::move(bytes), encoded);
   }
 
   // Returns the number of the last event, saved or not; 0 if there has never been one.

@@ -84,8 +84,9 @@ class RouterRef : public Ref<Api> {
  public:
   RouterRef() = default;
 
-  // Spawns `delta` more routees, or stops that many, the newest first. Messages that those have
-  // queued become dead letters, as with any Stop(). Thread-safe. Never suspends.
+  // Spawns `delta` more routees, or stops that many, the newest first. A routee that stops gets no
+  // further message, finishes those that it has, and returns its stash to the router. Thread-safe.
+  // Never suspends.
   //   INVALID_ARGUMENT     Fewer than one or more than kRouteesMax routees would be left.
   //   FAILED_PRECONDITION  The routees were given, not spawned.
   //   UNAVAILABLE          The router is stopping.

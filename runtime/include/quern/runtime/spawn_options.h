@@ -32,11 +32,12 @@ struct SpawnOptions {
   // No try begins after the timeout, but other work of a running OnStart is not interrupted.
   int start_tries = 0;
   Duration start_timeout = Duration::zero();
-  // Passivation: after this long without a message, or after this many messages, the actor stops as
-  // if by Stop(). Not while it is suspended or has paused passivation (Context::PausePassivation).
+  // Passivation: after this long without a message, or after this many messages, the actor refuses
+  // new messages, handles those that it has accepted, and stops. Not while it is suspended or has
+  // paused passivation (Context::PausePassivation).
   // Pipes, open Deferreds and asks under way count as messages until they end. So do ticks: an
   // actor whose Every() timer ticks more often than this is never idle. Zero: never.
-  // Idleness is measured to 100 ms, and is never cut short. Children stop with it, also busy ones.
+  // Idleness is measured to 100 ms, and is never cut short. An actor with a busy child is not idle.
   Duration passivate_after = Duration::zero();
   uint64_t passivate_after_messages = 0;
   // The mailbox. Default: unbounded, in order of arrival.

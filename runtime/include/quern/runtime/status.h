@@ -28,6 +28,12 @@
 
 #include <string_view>
 
+// The abseil of Debian 12 includes <ciso646>, of which libstdc++ would warn in each program.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wcpp"
+#include <absl/base/options.h>
+#pragma GCC diagnostic pop
+
 #include <absl/status/status.h>
 #include <absl/status/statusor.h>
 

@@ -18,7 +18,8 @@
 // If no rule matches and there is no Otherwise(), the actor restarts, with an error in the log and
 // an ActorUnsupervised event. A supervisor without any rule restarts as well, but that is intended
 // and logged only as a warning. The default is to restart, at most 10 times within a minute, with
-// pauses from 50 ms to 30 s, and then to stop.
+// pauses from 50 ms to 30 s, and then to stop. A failure after 10 handled messages is a rare one: the
+// pauses and that count begin anew.
 //
 // A failure while a stop is pending is logged, and ends the actor as kStop does.
 //
@@ -64,7 +65,7 @@ enum class Strategy : uint8_t {
 };
 
 // The pause before a restart: `min`, then twice the last one up to `max`, then `min` again after
-// `reset_after` without a failure. It delays no other actor, not even the parent.
+// a rare failure, or after `reset_after` without any. It delays no other actor, not even the parent.
 struct RestartBackoff {
   Duration min = kRestartBackoffMin;
   Duration max = kRestartBackoffMax;
@@ -99,7 +100,7 @@ class Supervisor {
   [[nodiscard]] Supervisor For(Strategy strategy) const;
 
   // Allows `count` restarts within `window`, counted from the first of them. The next failure gets
-  // `when_spent`, which is kStop or kEscalate. 0: never restarts.
+  // `when_spent`, which is kStop or kEscalate. 0: never restarts. Rare failures count, too.
   [[nodiscard]] Supervisor Restarts(int count, Duration window,
                                     Directive when_spent = Directive::kStop) const;
   [[nodiscard]] Supervisor Backoff(RestartBackoff backoff) const;

@@ -271,6 +271,8 @@ class System : public Spawner<System> {
   // 128 plus its number. Signal handlers and the mask are restored before it returns. Blocks the
   // thread. Fails as StopWithin() does, and with:
   //   FAILED_PRECONDITION  Another system of this process waits for signals.
+  //   DEADLINE_EXCEEDED    Accepted messages were dropped. Unlike StopWithin(), it first lets actors
+  //                        and grains handle their mailboxes, for as long as they make progress.
   Status RunUntilSignal();
 
   // Keeps SIGINT and SIGTERM from ending the process from now on: RunUntilSignal() finds the first

@@ -44,7 +44,7 @@ class SqliteStatement {
   template <typename... Values>
   StatusOr<bool> Start(const Values&... values) {
     Finish();
-    int index = 0;
+    [[maybe_unused]] int index = 0;
     (Bind(++index, values), ...);
     return Step();
   }

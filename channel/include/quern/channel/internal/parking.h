@@ -21,6 +21,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "quern/runtime/clock.h"
+#include "quern/runtime/internal/sign.h"
 #include "quern/runtime/status.h"
 #include "quern/runtime/system_service.h"
 
@@ -48,6 +49,7 @@ struct ParkedLetter {
   std::string bytes = {};
   uint64_t stream = 0;    // of a message from a batch: identifies it to the store and to Marks
   std::string node = {};  // that has parked it
+  internal::Sign sign = {};
 };
 
 // A parked message without its value.

@@ -14,7 +14,7 @@
 namespace quern::topic {
 
 struct TopicType {
-  channel::ValueType message;             // its name and its decoder are those of T
+  channel::ValueType message;             // its name, sign and decoder are those of T
   TopicHeader* (*header)(void* message);  // returns null if the message is a bare T
   bool has_header = true;
 };
@@ -31,6 +31,7 @@ constexpr TopicType MakeTopicType() {
                    return static_cast<TopicMessage<T>*>(message);
                  }};
   type.message.wire_name = &channel::WireTypeName<T>::Get;
+  type.message.sign = internal::SignOf<T>();
   type.message.decode = [](std::string_view bytes, void* to) {
     (void)&channel::kUsedType<T>;
     TopicMessage<T> message;
@@ -52,6 +53,7 @@ inline constexpr TopicType kBareTopicType{channel::NamedValueType<T>(),
 struct TravellingMessage {
   TopicHeader header;
   std::string value;
+  internal::Sign sign = {};
 };
 
 // Returns the name of the TopicMessage of a type.
@@ -77,13 +79,15 @@ struct quern::Codec<quern::TopicMessage<T>> {
   static void Encode(const TopicMessage<T>& message, std::string* out) {
     topic::TravellingMessage travelling{message, {}};
     internal::EncodeBytes(message.value, &travelling.value);
+    travelling.sign = internal::SignBeside(internal::SignOf<T>(), travelling.value);
     Codec<topic::TravellingMessage>::Encode(travelling, out);
   }
 
   static Status Decode(std::string_view bytes, TopicMessage<T>* message) {
     topic::TravellingMessage travelling;
-    const Status read = Codec<topic::TravellingMessage>::Decode(bytes, &travelling);
+    Status read = Codec<topic::TravellingMessage>::Decode(bytes, &travelling);
     static_cast<TopicHeader&>(*message) = std::move(travelling.header);
+    read.Update(internal::CheckSign(travelling.sign, internal::SignOf<T>(), travelling.value));
     return read.ok() ? Codec<T>::Decode(travelling.value, &message->value) : read;
   }
 };

@@ -18,6 +18,7 @@
 
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/message_type.h"
+#include "quern/runtime/internal/sign.h"
 #include "quern/runtime/status.h"
 
 namespace quern::channel {
@@ -34,6 +35,8 @@ struct ValueType {
   std::string (*wire_name)() = nullptr;
   bool (*encode)(const void* value, std::string* out) = nullptr;  // false: nested too deeply
   Status (*decode)(std::string_view bytes, void* to) = nullptr;   // constructs only if it succeeds
+
+  internal::Sign sign = {};
 
   // Null unless the encoded values need internal::CheckEnumValues().
   const internal::Schema* with_enums = nullptr;
@@ -111,6 +114,7 @@ struct UsedType {
 
   std::string (*wire_name)();
   Status (*try_decode)(std::string_view bytes);
+  internal::Sign sign;
   const UsedType* next = std::exchange(first, this);
 };
 template <CanTravel T>
@@ -118,7 +122,7 @@ Status TryDecode(std::string_view bytes) {
   return DecodeStored(bytes, std::make_unique<T>().get());
 }
 template <CanTravel T>
-inline const UsedType kUsedType{&WireTypeName<T>::Get, &TryDecode<T>};
+inline const UsedType kUsedType{&WireTypeName<T>::Get, &TryDecode<T>, internal::SignOf<T>()};
 
 // Describes T for a channel without a name.
 template <typename T>
@@ -141,6 +145,7 @@ constexpr ValueType NamedValueType() {
   ValueType type = LocalValueType<T>();
   if constexpr (CanTravel<T>) {
     type.wire_name = &WireTypeName<T>::Get;
+    type.sign = internal::SignOf<T>();
     if constexpr (internal::IsReadBySchema<T>) {
       if (internal::InspectType<T>().may_hide_names) type.with_enums = internal::LayoutSchema<T>();
     }

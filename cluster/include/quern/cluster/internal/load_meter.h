@@ -1,5 +1,6 @@
 // A LoadMeter says how busy this process has been between its last two readings. It looks at the CPU
-// time per worker, and at the messages that wait when a turn begins. Use one scale per meter.
+// time per worker, and at the messages that wait when a turn begins. Low memory outweighs both in
+// Pressure(). Use one scale per meter.
 //
 // Owner only.
 
@@ -33,6 +34,7 @@ class LoadMeter {
     Duration cpu{};
     uint64_t turns = 0;     // that were sampled
     uint64_t messages = 0;  // that waited when those began
+    uint32_t memory = 0;    // as MemoryPressure
   };
   struct Load {
     double cpu = 0;

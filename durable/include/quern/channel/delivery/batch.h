@@ -11,14 +11,17 @@
 #ifndef QUERN_CHANNEL_DELIVERY_BATCH_H_
 #define QUERN_CHANNEL_DELIVERY_BATCH_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "quern/channel/internal/value_type.h"
 #include "quern/runtime/codec.h"
+#include "quern/runtime/internal/sign.h"
 #include "quern/runtime/status.h"
 
 namespace quern {
@@ -28,6 +31,17 @@ namespace delivery {
 // Consecutive encoded messages of one producer. Every message before `first` has been confirmed or
 // given up. This struct is the format on the wire: add fields only at its end.
 struct Parcel {
+  void Add(std::string message, ::quern::internal::Sign sign) {
+    if (sign.has_value()) {
+      signs.resize(messages.size());
+      signs.push_back(*sign);
+    }
+    messages.push_back(std::move(message));
+  }
+  ::quern::internal::Sign SignAt(size_t index) const {
+    return ::quern::internal::SignWithNumber(index < signs.size() ? signs[index] : 0);
+  }
+
   uint64_t stream = 0;  // a random number that identifies the producer
   uint64_t first = 0;   // messages are numbered from 1
   std::vector<std::string> messages = {};
@@ -43,6 +57,8 @@ struct Parcel {
   // Only in the stored record of a sender that parks: when the first message began to use tries, in
   // nanoseconds since 1970.
   std::optional<int64_t> refused_since = {};
+  // The Sign beside each message, or 0. It ends with the last message that has one.
+  std::vector<uint32_t> signs = {};
 };
 
 void EncodeParcel(const Parcel& parcel, std::string* out);

@@ -66,16 +66,18 @@ class Marks {
   template <typename T, typename Handler>
     requires std::invocable<Handler&, T>
   Confirmation Apply(const Batch<T>& batch, Handler&& handle) {
-    return ApplyEncoded(batch.parcel, [&handle](std::string_view bytes) -> Status {
-      T message{};
-      if (Status read = channel::DecodeStored(bytes, &message); !read.ok()) return read;
-      if constexpr (std::is_void_v<std::invoke_result_t<Handler&, T>>) {
-        handle(std::move(message));
-        return absl::OkStatus();
-      } else {
-        return handle(std::move(message));
-      }
-    });
+    return ApplyAs(internal::SignOf<T>(), batch.parcel,
+                   [&handle](std::string_view bytes) -> Status {
+                     T message{};
+                     if (Status read = channel::DecodeStored(bytes, &message); !read.ok())
+                       return read;
+                     if constexpr (std::is_void_v<std::invoke_result_t<Handler&, T>>) {
+                       handle(std::move(message));
+                       return absl::OkStatus();
+                     } else {
+                       return handle(std::move(message));
+                     }
+                   });
   }
 
   // Like Apply(), with the bytes of each message.
@@ -96,9 +98,12 @@ class Marks {
   // Implements ScheduleTick::ApplyOnce().
   Status ApplyTick(const ScheduleTick& tick, const std::function<Status()>& handle);
 
-  Confirmation ApplyOwnStream(const delivery::Parcel& parcel,
+  // `reader` is the sign of the type as which `handle` decodes the messages.
+  Confirmation ApplyAs(internal::Sign reader, const delivery::Parcel& parcel,
+                       const std::function<Status(std::string_view)>& handle);
+  Confirmation ApplyOwnStream(internal::Sign reader, const delivery::Parcel& parcel,
                               const std::function<Status(std::string_view)>& handle);
-  Confirmation ApplyMessages(const delivery::Parcel& parcel,
+  Confirmation ApplyMessages(internal::Sign reader, const delivery::Parcel& parcel,
                              const std::function<Status(std::string_view)>& handle);
 
   // Decides on the batch of an unknown producer, which has a ticket.

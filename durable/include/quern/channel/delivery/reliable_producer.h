@@ -144,6 +144,7 @@ class ReliableProducer {
     delivery::ConsumerLink link;
     link.path = consumer.path();
     link.ref = consumer;
+    link.sign = internal::SignOf<T>();
     if constexpr (channel::HasWireTypeName<T>) link.type = channel::WireTypeName<T>::Get();
     link.ask = [to = std::move(consumer)](delivery::Parcel parcel, Duration timeout,
                                           delivery::ConsumerLink::Done done) {

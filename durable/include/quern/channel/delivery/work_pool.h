@@ -80,6 +80,7 @@ class WorkPool {
       };
     }
     if constexpr (kCanPark) {
+      type.sign = internal::SignOf<Job>();
       type.decode_job = [](std::string_view bytes) -> StatusOr<std::shared_ptr<delivery::AnyJob>> {
         Job job{};
         if (Status read = channel::DecodeStored(bytes, &job); !read.ok()) return read;

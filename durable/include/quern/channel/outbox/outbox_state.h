@@ -35,6 +35,7 @@ struct MessageType {
 
   std::string name;
   PendingAsk (*ask)(System& system, const GrainId& receiver, delivery::Parcel parcel, Done done);
+  internal::Sign sign = {};
 };
 
 template <typename M>
@@ -43,7 +44,8 @@ MessageType TypeOf() {
           [](System& system, const GrainId& to, delivery::Parcel parcel, MessageType::Done done) {
             return AskThen(system.Grain<BatchApi<M>>(to.key, to.kind), Batch<M>{std::move(parcel)},
                            kOutboxConfirmTimeout, std::move(done));
-          }};
+          },
+          internal::SignOf<M>()};
 }
 
 class OutboxPart;
@@ -54,7 +56,7 @@ class OutboxState {
   ~OutboxState();
 
   void Stage(const internal::Cell* receiver, std::string type, std::string bytes,
-             const Status& encoded);
+             internal::Sign sign, const Status& encoded);
   size_t Discard(const GrainId& receiver);
   void ParkAfter(AnyDuration time);
   OutboxStats stats() const;

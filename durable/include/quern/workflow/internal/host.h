@@ -25,9 +25,9 @@ struct Program {
   Duration keep_result = {};
   std::string_view input = {};
   std::vector<std::string_view> signals = {};
-  std::function<Bytes(const std::string& input, Flow&)> run = {};
+  std::function<Bytes(const Value& input, Flow&)> run = {};
   // Decodes a signal of that type, or the result if `type` is empty.
-  Status (*try_decode)(std::string_view type, std::string_view bytes) = nullptr;
+  Status (*try_decode)(std::string_view type, const Value& value) = nullptr;
 };
 
 // Completes the options of the kind.
@@ -79,12 +79,11 @@ struct HostApi<Api, WorkflowApi<R(I), Signals...>>
                void(ScheduleTick)> {
   static constexpr std::string_view kKind = Api::kKind;
   static std::vector<std::string_view> SignalNames() { return {Codec<Signals>::kName...}; }
-  static Status TryDecode(std::string_view type, std::string_view bytes) {
-    if (type.empty())
-      return internal::StatusOf(FromBytes<internal::ReplySlot<R>>(std::string(bytes)));
+  static Status TryDecode(std::string_view type, const Value& value) {
+    if (type.empty()) return internal::StatusOf(FromBytes<internal::ReplySlot<R>>(value));
     Status read;
     ((type == std::string_view(Codec<Signals>::kName)
-          ? void(read = internal::DecodeAndDrop<Signals>(bytes))
+          ? void(read = FromBytes<StatusOr<Signals>>(value).status())
           : void()),
      ...);
     return read;

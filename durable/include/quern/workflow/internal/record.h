@@ -12,16 +12,19 @@
 
 #include "quern/runtime/state_store.h"
 #include "quern/workflow/api.h"
+#include "quern/workflow/internal/value.h"
 
 namespace quern::workflow {
 
 // The result of a step or of the workflow.
 struct Outcome {
-  static Outcome Of(StatusOr<std::string> result);
+  static Outcome Of(Bytes result);
   Status status() const;
+  Value value() const { return {bytes, sign}; }
 
   int32_t code = 0;        // an absl::StatusCode
   std::string bytes = {};  // the value, or the text of the error
+  internal::Sign sign = {};
 };
 
 enum class Sort : uint8_t { kStep, kTransaction, kSleep, kSignal };
@@ -41,6 +44,7 @@ struct Signal {
   std::string type = {};
   std::string bytes = {};
   WallTime arrived = {};
+  internal::Sign sign = {};
 };
 
 enum class Stage : uint8_t { kUnstarted, kWaiting, kRunning, kEnded };
@@ -64,6 +68,7 @@ struct Record {
   bool needs_retry = false;  // only RetryWorkflow ends the stall
   Outcome result = {};
   std::optional<WallTime> scheduled = {};  // a schedule wakes the grain at this time
+  internal::Sign input_sign = {};
 };
 
 // Records an attempt. The reply is the result that the position had before, if any.

@@ -64,6 +64,8 @@ struct TestClusterOptions {
   Duration global_round_trip = std::chrono::milliseconds(40);  // to the global control plane
   Duration node_round_trip =
       Duration::zero();  // between two nodes of one cluster; zero: about 1 ms
+  // The wall clocks begin here. Choose a later time than 1970 before you set a clock back.
+  WallTime wall_start = {};
 };
 
 class TestCluster {

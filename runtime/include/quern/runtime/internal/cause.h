@@ -32,6 +32,8 @@ enum class ErrorCause {
   kFromHandler,     // The handler has returned or thrown it. Only some askers want this cause.
   // The state store answers, but had no room. Detail: the milliseconds that another attempt needs.
   kStoreBusy,
+  kOverloaded,  // The receiver is in its place, but could not have answered in time.
+  kNoMemory,    // The host has refused an activation for lack of memory. It comes with kStoreBusy.
 
   // The causes that select the advice when a node cannot start.
   kOption,    // Detail: the option of the node that is at fault; empty if no option is.

@@ -1,4 +1,4 @@
-// Finds the enumerators of an enum at compile time. C++20 cannot list them, but g++ and clang print a template
+// Finds the enumerators of an enum at compile time. C++23 cannot list them, but g++ and clang print a template
 // argument by its name if it has one. So this header probes the small and the round values, and then the neighbours
 // of each name that it has found (docs/internals/layouts.md). Users never include this header.
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "quern/runtime/history_store.h"
+#include "quern/runtime/internal/sign.h"
 #include "quern/runtime/state.h"
 
 namespace quern {
@@ -27,6 +28,7 @@ struct KindDescription;
 struct HistoryEventType {
   std::string_view (*name)();
   const Schema* schema;  // null if it has a Codec of its own
+  Sign sign = {};
 };
 using EventTypes = std::span<const HistoryEventType>;
 
@@ -39,8 +41,8 @@ class EventLog {
  public:
   explicit EventLog(GrainBase* grain, EventTypes types = {});
 
-  // `schema` describes `data`, or is null. The next save fails with `encoded` if that is an error.
-  void Append(std::string_view type, const Schema* schema, std::string data, const Status& encoded);
+  // The next save fails with `encoded` if that is an error.
+  void Append(const HistoryEventType& type, std::string data, const Status& encoded);
   // Makes the next save fail.
   void Fail(const Status& why);
   void DeleteUpTo(uint64_t number);

@@ -1,5 +1,5 @@
-// The event of a tell whose handler in a grain has failed because it was cancelled or could not save. No
-// sender learns of that, so the stop of a node counts them. Users never include this header.
+// The event of a tell whose handler has failed because it was cancelled or could not save. No sender
+// learns of that, so a graceful stop counts them. Users never include this header.
 
 #ifndef QUERN_RUNTIME_INTERNAL_INTERRUPTED_TELL_H_
 #define QUERN_RUNTIME_INTERNAL_INTERRUPTED_TELL_H_
@@ -7,6 +7,9 @@
 namespace quern::internal {
 
 struct InterruptedTell {};
+
+// The event of a tell that a stop has dropped from a stash, or from a named actor or its descendants.
+struct AbandonedTell {};
 
 }  // namespace quern::internal
 

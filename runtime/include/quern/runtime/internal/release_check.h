@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "quern/runtime/internal/kind_description.h"
+#include "quern/runtime/internal/sign.h"
 #include "quern/runtime/state.h"
 #include "quern/runtime/state_catalog.h"
 #include "quern/runtime/system_service.h"
@@ -24,6 +25,9 @@ class System;
 }
 
 namespace quern::internal {
+
+// The types that an outbox lists, by their names. Bare integers share one name.
+using OutboxTypes = std::multimap<std::string, Sign>;
 
 struct GrainKind;
 struct RecordContent;
@@ -53,7 +57,7 @@ class ReleaseCheck {
                                       const KindDescription& description);
 
   // Tells a Begin() on this thread, if any, which types the outbox of its grain lists.
-  static void NoteOutbox(std::vector<std::string> types);
+  static void NoteOutbox(OutboxTypes types);
 
   // Reads one stored state, as its activation would, with its maps, waiting messages and replies. Rows beside the
   // record must be folded into it.
@@ -83,7 +87,7 @@ class ReleaseCheck {
 
   System* system_;
   const GrainKind* kind_;
-  std::optional<std::vector<std::string>> outbox_types_;
+  std::optional<OutboxTypes> outbox_types_;
   KindRelease release_;
   ValueType type_;
   KindDescription before_;

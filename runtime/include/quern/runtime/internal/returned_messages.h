@@ -29,6 +29,9 @@ namespace quern::internal {
 bool AskerContinues(const RemoteMessage& message);
 void SetAskerContinues(RemoteMessage& message);
 
+// Returns the kind for which the message has arrived from a peer, or "" if it was sent in this process.
+std::string_view KindAskedByPeer(const RemoteMessage& message);
+
 // Keeps the result of Encode(), which from then on copies it and no longer calls the Codec.
 void KeepEncoded(RemoteMessage& message, std::string body);
 

@@ -1,4 +1,4 @@
-// Finds the fields of a plain struct, which C++20 cannot list: counts them by trying how many
+// Finds the fields of a plain struct, which C++23 cannot list: counts them by trying how many
 // initialisers the struct takes, then binds a name to each (structured bindings).
 //
 // A struct has usual fields when it has at most 64, no base class, no bit-field, no union without a

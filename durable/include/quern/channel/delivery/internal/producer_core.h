@@ -31,6 +31,7 @@ struct ConsumerLink {
   std::string type;  // the name of the messages, if they have one
   std::function<PendingAsk(Parcel parcel, Duration timeout, Done done)> ask;
   Ref<Protocol<>> ref;
+  ::quern::internal::Sign sign = {};  // of the messages
 };
 
 struct EncodedCallbacks {

@@ -14,6 +14,7 @@
 #include "quern/channel/delivery/work_pool_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/future.h"
+#include "quern/runtime/internal/sign.h"
 #include "quern/runtime/protocol.h"
 #include "quern/runtime/ref.h"
 #include "quern/runtime/status.h"
@@ -74,6 +75,7 @@ struct JobType {
   Status (*decode_worker)(std::string_view bytes, AnyWorker* worker) = nullptr;
   // Null if jobs cannot be parked.
   StatusOr<std::shared_ptr<AnyJob>> (*decode_job)(std::string_view bytes) = nullptr;
+  ::quern::internal::Sign sign = {};
 };
 
 class WorkPoolCore {

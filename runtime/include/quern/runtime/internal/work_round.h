@@ -1,10 +1,10 @@
 // A WorkRound follows the messages that were open at one moment, until they are finished. Later messages
 // do not count, so a round also ends under constant load, and with a grain that tells itself.
 //
-// It has no clock and does no I/O. One thread uses it at a time.
+// It has no clock and does no I/O. One thread uses it at a time. Users never include this header.
 
-#ifndef QUERN_NODE_SRC_STOP_WORK_ROUND_H_
-#define QUERN_NODE_SRC_STOP_WORK_ROUND_H_
+#ifndef QUERN_RUNTIME_INTERNAL_WORK_ROUND_H_
+#define QUERN_RUNTIME_INTERNAL_WORK_ROUND_H_
 
 #include <algorithm>
 #include <cstddef>
@@ -64,4 +64,4 @@ class WorkRound {
 
 }  // namespace quern::internal
 
-#endif  // QUERN_NODE_SRC_STOP_WORK_ROUND_H_
+#endif  // QUERN_RUNTIME_INTERNAL_WORK_ROUND_H_
