@@ -24,7 +24,7 @@ class DriversTest(Machine):
                      "build/python-docs/requirements.txt", "tests/dashboard/package-lock.json", "build/dashboard/installed.json",
                      "build/python/bin/codespell", "build/python/bin/ruff", "build/python/bin/mypy", "build/python-docs/bin/python",
                      "build/fuzz/codec/a_fuzz", "build/asan/tests/a_test", "build/release/tests/simulation/quern_simulation_run",
-                     "build/release/tests/channel/quern_channel_storm"):
+                     "build/release/tests/channel/quern_channel_storm", "build/release/tests/storm/quern_storm_run"):
             self.program(name, ECHO)
 
     def test_each_command_builds_its_target_and_passes_its_arguments_on(self) -> None:
@@ -40,7 +40,8 @@ class DriversTest(Machine):
                 ("gossip --sizes 8", "quern_gossip_member", f"{SUITE} gossip --sizes 8"),
                 ("channels 9 latency", "quern_channels_bench", f"{SUITE} channels 9 latency"),
                 ("channels storm 3", "quern_channel_storm", "quern_channel_storm 3"),
-                ("sim 010 7", "quern_simulation_run", "quern_simulation_run 7 10"),
+                ("sim 010 7", "quern_simulation_run.*quern_storm_run", "quern_storm_run 7 2"),
+                ("sim service 010 7 --shrink", "quern_storm_run", "quern_storm_run --shrink 7 10"),
                 ("faults pause", "build/release", "main.py --program .*/quern_faults --jobs [0-9]+ pause"),
                 ("dashboard --picture", "quern_shop_node", "browser_test.js build/release --picture"),
                 ("sanitize a_test", "a_test", "a_test --gtest_brief=1"),

@@ -12,9 +12,20 @@ cmd_sim_datacenters() {
     "build/$preset/tests/datacenter/simulation/quern_datacenter_simulation_test" '--gtest_filter=DatacenterStormTest.*'
 }
 
+cmd_sim_service() {
+  local seeds=${1:-400} first=${2:-1}
+  [[ $seeds$first =~ ^[0-9]+$ ]] || usage_error "sim service takes a number of seeds and the first one, not \"$*\""
+  seeds=$((10#$seeds)) first=$((10#$first))  # a leading zero would make them octal
+  local program=build/$preset/tests/storm/quern_storm_run
+  install_packages
+  build_targets quern_storm_run
+  step "simulate a whole service with the seeds $first to $((first + seeds - 1))" build/logs/sim-service.log progress \
+    "$program --shrink SEED, with the first seed that broke" "$program" "${@:3}" "$first" "$seeds"
+}
+
 cmd_sim() {
-  if [[ ${1:-} == datacenters ]]; then
-    cmd_sim_datacenters "${@:2}"
+  if [[ ${1:-} == datacenters || ${1:-} == service ]]; then
+    "cmd_sim_$1" "${@:2}"
     return
   fi
   local seeds=${1:-1000} first=${2:-1}
@@ -24,4 +35,5 @@ cmd_sim() {
   build_targets quern_simulation_run
   step "simulate the seeds $first to $((first + seeds - 1))" build/logs/sim.log progress \
     "./dev sim 1 SEED, with the first seed that broke" "build/$preset/tests/simulation/quern_simulation_run" "$first" "$seeds"
+  cmd_sim_service $(((seeds + 4) / 5)) "$first"  # such a seed takes five times as long
 }

@@ -1,0 +1,79 @@
+// The short plans of faults that the storm has found. They stay the same when the plans of seeds change.
+
+#include <gtest/gtest.h>
+
+#include <ostream>
+#include <string>
+
+#include "oracles.h"
+#include "verdict.h"
+
+namespace quern::storm::found_faults_test {
+
+struct Found {
+  std::string behaviour;
+  std::string plan;
+};
+
+void PrintTo(const Found& found, std::ostream* out) { *out << found.behaviour; }
+
+class FoundFaultsTest : public ::testing::TestWithParam<Found> {};
+
+TEST_P(FoundFaultsTest, ThePlanViolatesNoOracle) {
+  const Verdict verdict =
+      RunAndJudge(PlanFromText(GetParam().plan).value(), {.judges_workflows = false});
+
+  for (const Violation& violation : verdict.violations) {
+    ADD_FAILURE() << violation.name << "\n" << verdict.troubles << violation.example;
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    Plans, FoundFaultsTest,
+    ::testing::Values(
+        Found{"ARefusedAskDoesNotMoveWithItsGrain",
+              "world seed=151 seconds=5 datacenters=2 nodes=1 "
+              "stream grain callers=2 period_ms=4000 work_ms=250 timeout_ms=5000 "
+              "stream workflow period_ms=8000 work_ms=3000 scope=1 "
+              "event overload stream=grain for_ms=4500 amount=2 event deploy at_ms=4113"},
+        Found{"AnActorThatOftenThrowsKeepsWorking",
+              "world seed=103 seconds=22 nodes=1 stream actor tells=1 callers=3 "
+              "event throw stream=actor for_ms=25000 amount=2000"},
+        Found{
+            "AMovedBacklogUsesAllStatelessWorkers",
+            "world seed=178 seconds=4 nodes=1 stream stateless tells=1 period_ms=2000 work_ms=250 "
+            "event overload stream=stateless for_ms=1500 amount=10 "
+            "event overload stream=stateless for_ms=3000 amount=10 event deploy at_ms=19259"},
+        Found{"TransactionsAndPlainAsksShareAnOverloadedGrain",
+              "world seed=2 seconds=18 nodes=1 stream transaction variant=2 work_ms=250 "
+              "timeout_ms=5000 "
+              "event overload stream=transaction for_ms=18000 amount=2"},
+        Found{"AFloodOfTransactionsDoesNotBreakTheLock",
+              "world seed=681 seconds=10 nodes=1 stream transaction period_ms=16000 work_ms=250 "
+              "timeout_ms=2000 event overload stream=transaction for_ms=12000 amount=10"},
+        Found{"ABoundedMailboxRefusesLateAsks",
+              "world seed=441 seconds=10 nodes=1 stream actor period_ms=16000 work_ms=250 "
+              "timeout_ms=2000 mailbox=16 event overload stream=actor for_ms=12000 amount=2"},
+        Found{
+            "AGrainThatKeepsEndingRefusesLateAsks",
+            "world seed=813 seconds=11 nodes=1 stream grain period_ms=16000 work_ms=250 "
+            "timeout_ms=2000 deactivate_every=3 event overload stream=grain for_ms=12000 amount=2"},
+        Found{"ASubscriptionWaitsForAGrainThatCannotStart",
+              "world seed=84 seconds=2 nodes=1 stream topic idle_ms=400 event failing_start "
+              "stream=topic"},
+        Found{"TellsToAnEndedNodeOfAnotherDatacenterAreRefused",
+              "world seed=55 seconds=9 datacenters=2 nodes=1 stream remote_actor tells=1 "
+              "period_ms=2000 "
+              "event deploy"},
+        Found{"AnOutboxSendsAlthoughItsGrainEnds",
+              "world seed=474 seconds=2 nodes=1 stream outbox period_ms=2000 deactivate_every=1"},
+        Found{"ProducersOfTwoNodesDoNotStarveEachOther",
+              "world seed=789 seconds=34 stream producer callers=3 period_ms=32000 work_ms=3000 "
+              "nested=1"},
+        Found{"AStopFinishesTheValuesOfItsOwnSenders",
+              "world seed=893 seconds=6 nodes=1 stream channel period_ms=4000 work_ms=250 "
+              "event overload stream=channel for_ms=6000 amount=2 "
+              "event overload stream=channel for_ms=1500 amount=2 event deploy at_ms=7936"}),
+    ::testing::PrintToStringParamName());
+
+}  // namespace quern::storm::found_faults_test
