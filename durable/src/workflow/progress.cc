@@ -103,12 +103,15 @@ StatusOr<WorkflowInfo> Describe(const Record& record) {
   return info;
 }
 
-StatusOr<WorkflowInfo> DescribeStored(StateSnapshot snapshot) {
+StatusOr<WorkflowInfo> DescribeStored(StateSnapshot snapshot, std::optional<Value>* result) {
   const StatusOr<internal::RecordContent> content = internal::DecodeRecord(std::move(snapshot));
   if (!content.ok()) return content.status();
   if (!content->parts.contains(internal::kWorkflowPart)) return NotStarted();
   const auto record = FromBytes<StatusOr<Record>>(Value{content->value.bytes});
-  return record.ok() ? Describe(*record) : record.status();
+  if (!record.ok()) return record.status();
+  if (result != nullptr && record->stage == Stage::kEnded && record->result.code == 0)
+    *result = record->result.value();
+  return Describe(*record);
 }
 
 // ---- Progress

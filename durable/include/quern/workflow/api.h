@@ -52,11 +52,18 @@ enum class WorkflowPhase : uint8_t {
 
 struct StepInfo {
   std::string name = {};
-  std::string sort = {};  // "step", "transaction", "sleep" or "signal"
+  std::string sort = {};  // "step", "transaction", "sleep", "signal", or "steps" for a large All()
   bool has_ended = false;
   uint32_t failures = 0;
   std::optional<WallTime> due = {};  // of its next attempt, or the end of its wait
   std::string error = {};            // its result, or that of its last attempt
+  std::optional<WallTime> began = {};
+  std::optional<WallTime> ended = {};
+  std::string last_failure = {};  // of a step that has succeeded in a later attempt
+  // Of "steps": their number, those that have ended, and those of them that have failed.
+  uint32_t count = 0;
+  uint32_t count_ended = 0;
+  uint32_t count_failed = 0;
 };
 
 struct WorkflowInfo {
@@ -64,8 +71,11 @@ struct WorkflowInfo {
   uint32_t version = 0;
   WallTime started = {};
   std::string error = {};            // why it has stalled or failed
-  std::vector<StepInfo> steps = {};  // none once it has succeeded
-  uint32_t unread_signals = 0;
+  std::vector<StepInfo> steps = {};
+  uint32_t unread_signals = 0;  // also after its end
+  std::optional<WallTime> ended = {};
+  bool awaits_cancellation = false;  // CancelWorkflow is stored, but has reached no wait yet
+  bool is_queued = false;            // its next step waits for a place on its node
 };
 
 template <typename Run, typename... Signals>

@@ -95,9 +95,11 @@ struct End {
 
 struct Resume {};
 
-// Returns what DescribeWorkflow would, from the record in a store. Thread-safe.
+// Returns what DescribeWorkflow would, from the record in a store. Sets `result` if Run() has returned a value.
+// Thread-safe.
 //   NOT_FOUND  It is not that of a started workflow.
-StatusOr<WorkflowInfo> DescribeStored(StateSnapshot snapshot);
+StatusOr<WorkflowInfo> DescribeStored(StateSnapshot snapshot,
+                                      std::optional<Value>* result = nullptr);
 
 }  // namespace quern::workflow
 
