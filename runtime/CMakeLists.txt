@@ -216,6 +216,8 @@ quern_cc_library(
     include/quern/runtime/internal/handler_end.h
     include/quern/runtime/internal/history_reads.h
     include/quern/runtime/internal/numbered_keys.h
+    include/quern/runtime/internal/step_calls.h
+    include/quern/runtime/internal/provider_error.h
     include/quern/runtime/internal/grain_access.h
     include/quern/runtime/internal/quarantine.h
     include/quern/runtime/internal/reply_expiry.h
@@ -338,6 +340,11 @@ quern_cc_library(
     src/grain/own_reminders.cc
     src/grain/read_table.cc
     src/grain/record_write.cc
+    src/grain/step_key.cc
+    src/grain/step_ledger.cc
+    src/grain/step_receiver.cc
+    src/grain/step_sender.cc
+    src/grain/stored_answer.cc
     src/grain/request_digest.cc
     src/grain/required_keys.cc
     src/grain/services.cc
@@ -488,6 +495,7 @@ quern_unit(quern_runtime actor src/actor src/event src/routing src/resilience)
 quern_unit(quern_runtime record src/record)
 quern_unit(quern_runtime upkeep src/upkeep)
 quern_unit(quern_runtime transaction src/transaction src/grain/grain_lock src/grain/locked_call)
+quern_unit(quern_runtime step src/grain/step_ src/grain/stored_answer)
 quern_unit(quern_runtime grain src/grain src/named src/network)
 # A frame that is larger than the guard below a handler's stack would step across it, into the stack of another handler. With this option
 # the compiler touches each page of a large frame. Quern's own frames are small, so a developer's build only exports the option.

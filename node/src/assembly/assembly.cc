@@ -13,6 +13,7 @@
 #include "quern/runtime/internal/foreign_stores.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/schedule_homes.h"
+#include "quern/runtime/internal/step_calls.h"
 #include "quern/runtime/internal/topic_bridge.h"
 #include "quern/runtime/network_port.h"
 #include "state_store/region_store.h"
@@ -72,6 +73,7 @@ void PrepareSystem(System& system, const ClusterNodeOptions& options,
   if (!options.datacenter.empty()) system.Service<schedule::InDatacenter>().is_set = true;
   ServeErasures(system);
   if (has_global_states) system.Service<ScheduleHomesSlot>().Enable();
+  system.Service<StopOfSteps>().patience = options.stop_handler_timeout;
   if (options.stop_handler_timeout > kFeedFinishTimeout) {
     system.Service<SystemChannels>().SetFeedFinishTimeout(options.stop_handler_timeout);
   }

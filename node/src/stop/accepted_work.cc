@@ -11,6 +11,7 @@
 #include "quern/channel/system_topics.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/interrupted_tell.h"
+#include "quern/runtime/internal/step_calls.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/metrics.h"
@@ -84,6 +85,7 @@ void AcceptedWork::Finish(Duration budget) {
   auto& moves = system_.Service<topic::SubscriptionMoves>();
   dropped_in_moves_before_ = moves.dropped();
   system_.Service<SystemChannels>().FinishFeeds();
+  system_.Service<StopOfSteps>().has_begun = true;
   began_ = options_.clock.Now();
   Settle(deadline);
   AwaitOutboxes(std::min(deadline, options_.clock.Now() + kStopOutboxWaitMax));

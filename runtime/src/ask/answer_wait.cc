@@ -221,6 +221,14 @@ Status PrepareAsk(Turn* turn, Cell& target, Envelope* envelope, Duration timeout
   if (!result.ok()) turn.keys->OnFailedAsk(result);
 }
 
+[[gnu::noinline]] void NoteOrigin(const Turn* turn, const Status& result, bool is_of_last_call,
+                                  bool keeps_origin) {
+  if (result.ok()) return;
+  if (WantsOrigins(turn)) turn->keys->OnErrorWithOrigin(result, is_of_last_call);
+  // The result belongs to the asker, and stays an error, so it may be that of a StatusOr.
+  if (!keeps_origin) const_cast<Status&>(result) = WithoutCause(result, ErrorCause::kFromHandler);
+}
+
 TimeoutCause CauseOf(const AnswerWait& wait) {
   if (wait.asked->ask().begun() == kNever) {
     return wait.target->is_proxy() ? TimeoutCause::kElsewhere : TimeoutCause::kNotBegun;

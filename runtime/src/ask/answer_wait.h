@@ -50,6 +50,13 @@ inline void NoteAskResult(const Turn& turn, const Status& result) {
   turn.effects.NoteResult(result);
 }
 
+// Returns true if the keys of the turn want to know the origins of errors. `turn` is null on a plain thread.
+inline bool WantsOrigins(const Turn* turn) {
+  return turn != nullptr && turn->keys != nullptr && turn->keys->WantsOrigins();
+}
+// Shows them the result of an ask that has kept its origin, and removes that unless the asker wants it, too.
+void NoteOrigin(const Turn* turn, const Status& result, bool is_of_last_call, bool keeps_origin);
+
 // Calls CallKeys::BeforeSend() if the sender runs under an idempotency key. `turn` is null on a plain thread.
 inline Status DeriveKey(const Turn* turn, Cell& target, Envelope& envelope) {
   if (turn == nullptr) turn = OffloadingTurn();

@@ -296,6 +296,7 @@ bool AskAndWait(Cell* cell, Envelope* envelope, void* slot, const AskOptions& op
   if (!ready.ok()) {
     if (turn != nullptr && turn->cancelled && turn->cancellable) Waiter::NoteRefused(*turn);
     NoteFailedAsk(ready);
+    NoteOrigin(turn, ready, /*is_of_last_call=*/false, /*keeps_origin=*/true);
     if (turn != nullptr && turn->keys != nullptr) turn->keys->OnFailedAsk(ready);
     return refuse(std::move(ready));
   }
@@ -309,9 +310,15 @@ bool AskAndWait(Cell* cell, Envelope* envelope, void* slot, const AskOptions& op
   }
   WorkerCounts& counts = turn->worker->counts();
   counts.AskBegun();
+  if (turn->keys != nullptr) [[unlikely]]
+    wait.marks_handler_errors |= turn->keys->WantsOrigins();
   const bool answered = SendFromHandler(*turn, envelope, slot, wait, status);
   counts.AskEnded();
-  NoteAskResult(*turn, answered ? StatusInSlot(slot) : *status);
+  const Status& result = answered ? StatusInSlot(slot) : *status;
+  if (turn->keys != nullptr) [[unlikely]]
+    NoteOrigin(turn, result, /*is_of_last_call=*/true,
+               options.mark_handler_errors || !WantsOrigins(turn));
+  NoteAskResult(*turn, result);
   if (!turn->piped) {
     if (ReentrancyState* counted = turn->cell->reentrancy(); counted != nullptr)
       counted->LeaveSlot();

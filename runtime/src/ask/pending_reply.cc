@@ -49,8 +49,9 @@ void PendingReply::Start(Envelope* envelope, const AskOptions& options) {
   std::optional<Uninterrupted> guard;
   if (options.uninterruptible) guard.emplace();
   uninterruptible_ = options.uninterruptible;
-  marks_handler_errors_ = options.mark_handler_errors;
   Turn* turn = CurrentTurn();
+  marks_for_step_ = WantsOrigins(turn);
+  marks_handler_errors_ = options.mark_handler_errors;
   if (Status ready = Prepare(turn, envelope, options); !ready.ok()) {
     RefuseAsk(envelope);
     failure_ = std::move(ready);
@@ -259,6 +260,8 @@ void LinkAwait(PendingReply& ask) { ask.Link(); }
 bool AwaitAsk(PendingReply& ask, Status* status) {
   const bool answered = ask.Await(status);
   const Status& result = answered ? StatusInSlot(ask.slot()) : *status;
+  if (ask.marks_for_step()) [[unlikely]]
+    NoteOrigin(CurrentTurn(), result, /*is_of_last_call=*/false, ask.marks_handler_errors());
   if (const Turn* turn = CurrentTurn(); turn != nullptr) {
     NoteAskResult(*turn, result);
   } else if (const Turn* offloader = OffloadingTurn(); offloader != nullptr) {

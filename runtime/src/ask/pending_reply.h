@@ -52,6 +52,8 @@ class alignas(kMessageAlignmentMax) PendingReply final : public Completion {
   // Returns true if the ask has ended, with a reply or an error. This function and those up to
   // StopListening() are for the owner only.
   bool answered();
+  bool marks_handler_errors() const { return marks_handler_errors_; }
+  bool marks_for_step() const { return marks_for_step_; }
   // Makes the ask part of the call chain, before it is awaited. Detects cycles.
   void Link();
   // Waits for the end of the ask. Returns true if the reply is in the slot; else `*status` is the
@@ -75,7 +77,7 @@ class alignas(kMessageAlignmentMax) PendingReply final : public Completion {
   // Called by the replier.
   void Done() override;
   bool ReadsCauses() const override;
-  bool MarksHandlerErrors() const override { return marks_handler_errors_; }
+  bool MarksHandlerErrors() const override { return marks_handler_errors_ || marks_for_step_; }
 
  private:
   ~PendingReply();
@@ -100,6 +102,7 @@ class alignas(kMessageAlignmentMax) PendingReply final : public Completion {
   bool open_ = false;
   bool uninterruptible_ = false;
   bool marks_handler_errors_ = false;
+  bool marks_for_step_ = false;
   Status failure_;
   Time asked_at_{};
   Time deadline_ = kNever;

@@ -142,5 +142,5 @@ Status StopError(std::string_view text, std::string_view path) {
 }  // namespace quern::internal
 
 bool quern::IsHandlerError(const Status& status) {
-  return internal::HasCause(status, internal::ErrorCause::kFromHandler);
+  return internal::HasCause(status, internal::ErrorCause::kFromHandler, "");
 }

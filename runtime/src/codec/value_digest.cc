@@ -124,10 +124,12 @@ uint64_t DigestOfProtobuf(const ProtobufType& type, std::string_view bytes) {
 ValueDigest::ValueDigest(const Schema& schema, const Layout& layout, const Complete& complete)
     : ValueDigest(schema, nullptr, complete) {
   by_names_.reset(new ValueDigest(schema, &layout, complete));
+  timeless_.reset(new ValueDigest(schema, &layout, complete, /*counts_times=*/false));
 }
 
-ValueDigest::ValueDigest(const Schema& schema, const Layout* names, const Complete& complete)
-    : schema_(schema), names_(names) {
+ValueDigest::ValueDigest(const Schema& schema, const Layout* names, const Complete& complete,
+                         bool counts_times)
+    : schema_(schema), names_(names), counts_times_(counts_times) {
   std::vector<uint32_t> path;
   Learn(schema, 0, path, complete);
 }
@@ -178,6 +180,7 @@ uint64_t ValueDigest::TakeField(const Schema& message, uint32_t index, WireInput
   };
   WireField field;
   for (WireInput next = input; next.Field(&field) && field.number == index + 1; input = next) {
+    if (!counts_times_ && values.kind == SchemaKind::kTimePoint) continue;
     const bool has_body = field.type == WireType::kLength;
     if (has_body && !IsNumber(values.kind)) {
       add(OfBody(values, field.body));

@@ -32,6 +32,8 @@ class ValueDigest {
   uint64_t Of(std::string_view bytes) const { return OfMessage(schema_, bytes); }
   // Counts enumerators by their names too, and whatever was renamed by its first name.
   uint64_t OfNames(std::string_view bytes) const { return by_names_->Of(bytes); }
+  // Does the same, and leaves out points in time.
+  uint64_t WithoutTimes(std::string_view bytes) const { return timeless_->Of(bytes); }
   // Returns DigestOfBytes() for the value in earlier versions of the struct: without its last fields, or with
   // only one. No other value of the present struct has such bytes.
   std::vector<uint64_t> OfEarlierForms(std::string_view bytes) const;
@@ -43,7 +45,8 @@ class ValueDigest {
     std::map<uint64_t, uint64_t> enumerators = {};  // the hash of each name, by its number
   };
 
-  ValueDigest(const Schema& schema, const Layout* names, const Complete& complete);
+  ValueDigest(const Schema& schema, const Layout* names, const Complete& complete,
+              bool counts_times = true);
 
   // `path` has the numbers of the fields that lead to this struct or variant. `node` is its index in `names_`.
   void Learn(const Schema& schema, uint32_t node, std::vector<uint32_t>& path,
@@ -54,9 +57,11 @@ class ValueDigest {
   uint64_t OfBody(const Schema& schema, std::string_view body) const;
 
   const Schema& schema_;
-  const Layout* const names_;  // null except in `by_names_`
+  const Layout* const names_;  // null except in `by_names_` and `timeless_`
+  const bool counts_times_;
   std::map<const Schema*, std::vector<Field>> fields_;
   std::unique_ptr<const ValueDigest> by_names_;
+  std::unique_ptr<const ValueDigest> timeless_;
 };
 
 // Returns the digest of a protobuf message, whatever the order of its fields and of the entries of its maps.

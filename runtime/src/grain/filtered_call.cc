@@ -39,7 +39,7 @@ GrainCall Describe(const GrainId& grain, Envelope& envelope) {
 
 void FilteredCall::Run(Envelope* envelope, Context& context) {
   // An idempotency key is for this call alone, and not for those of its filters and its handler.
-  for (const std::string_view name : {kIdempotencyKeyHeader, kDerivedKeyHeader}) {
+  for (const std::string_view name : {kIdempotencyKeyHeader, kDerivedKeyHeader, kStepKeyHeader}) {
     if (!context.Header(name).empty()) context.SetHeader(name, "").IgnoreError();
   }
   const GrainCall described = Describe(grain_, *envelope);
@@ -58,7 +58,7 @@ void FilteredCall::Run(Envelope* envelope, Context& context) {
     services_.dead_letters().Add(*envelope_, DeadLetterReasonOf(returned), grain_.ToString(),
                                  std::string(returned.message()));
   }
-  FailAsk(envelope_, std::move(returned));
+  FailAsk(envelope_, AsRefusalOfProgram(std::move(returned)));
 }
 
 Status FilteredCall::RunFrom(size_t filter) {

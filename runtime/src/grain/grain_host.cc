@@ -11,6 +11,7 @@
 #include "grain/services.h"
 #include "grain/store_upgrade.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/handler_error.h"
 #include "network/sender_fence.h"
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/internal/cause.h"
@@ -310,6 +311,7 @@ bool GrainHost::Replace(Activation& activation, ActivationEnd& end, bool abandon
   // A node that leaves has cancelled OnActivate, so another node may try.
   const bool interrupted = !end.was_active && router && activation.StopRequested() &&
                            phase_.load(std::memory_order_acquire) == Phase::kServing;
+  if (end.refused_by_grain) end.why = AsRefusalOfProgram(std::move(end.why));
   if (interrupted) end.why = Stopping();
   Next next;
   Entry ended;

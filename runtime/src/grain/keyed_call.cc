@@ -15,11 +15,13 @@
 #include "grain/copied_ask.h"
 #include "grain/grain_proxy.h"
 #include "grain/nested_calls.h"
+#include "grain/step_receiver.h"
+#include "grain/stored_answer.h"
 #include "grain/unkeyed_calls.h"
 #include "messaging/handler_error.h"
 #include "quern/runtime/context.h"
 #include "quern/runtime/internal/cause.h"
-#include "quern/runtime/internal/utf8.h"
+#include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/state.h"
 #include "record/record.h"
 
@@ -62,7 +64,17 @@ StoredReplies& KeyedCall::replies() const {
 void KeyedCall::RunOnce(Envelope& envelope, Context& context) {
   const WallTime now = activation_.services().clock().WallNow();
   wire_ = activation_.kind().type.wire->Find(envelope);
-  if (!envelope.extra->headers.Find(kIdempotencyKeyHeader).empty()) {
+  // Waiting for a workflow and cancelling it may be repeated anyway.
+  if (!ReturnsReply(activation_.kind(), envelope.signature) &&
+      activation_.kind().type.wire->FindType(kDescribeWorkflow) != nullptr) {
+    return handler_(activation_.object().self(), &envelope, context);
+  }
+  const bool has_own_key = !envelope.extra->headers.Find(kIdempotencyKeyHeader).empty();
+  if (wire_ != nullptr && !(has_own_key && CheckKind(envelope).ok())) {
+    if (auto key = StepKey::Of(envelope, activation_.grain_id(), wire_->type_name()))
+      return StepReceiver(activation_, handler_, *wire_, *std::move(key)).Run(envelope, context);
+  }
+  if (has_own_key) {
     if (Status able = CheckKind(envelope); !able.ok()) return Answer(envelope, able);
     digest_.emplace(*wire_, envelope.message());
   } else {
@@ -124,9 +136,7 @@ std::optional<StatusOr<std::string>> KeyedCall::Begin(Envelope& envelope,
         "reply");
   }
   if (stored.outcome == 0 && envelope.is_ask()) {
-    const Status fits = CheckWireValue(SortOfStoredReply(stored.digest, stored.bytes),
-                                       SortOfReply(*wire_), stored.bytes);
-    if (!fits.ok()) {
+    if (const Status fits = CheckStoredSort(stored, *wire_); !fits.ok()) {
       return absl::DataLossError(
           absl::StrCat("the first call with this idempotency key has run at ", activation_.Path(),
                        ", and is not run again, but its stored reply ", fits.message()));
@@ -266,32 +276,21 @@ Status KeyedCall::End(Envelope& envelope, const Turn& turn, const CopiedAsk* cop
   }
   if (copy == nullptr) {
     replies().End(&envelope, StoredReply::kInterrupted, "");
-  } else if (result.ok()) {
-    StoreReply(envelope, *copy);
   } else {
-    replies().End(&envelope, static_cast<uint8_t>(result.code()),
-                  Utf8Prefix(std::string(result.message()), 1024));
+    StoreOutcome(replies(), envelope, *copy);
   }
   return WithRetryAdvice(result, Reason::kFinal);
-}
-
-void KeyedCall::StoreReply(const Envelope& envelope, const CopiedAsk& copy) {
-  std::string bytes;
-  if (Caught([&] { bytes = copy.EncodeReply(); }))
-    return replies().End(&envelope, StoredReply::kInterrupted, "");
-  if (bytes.size() > kStoredReplyBytesMax)
-    return replies().End(&envelope, StoredReply::kTooLarge, "");
-  replies().End(&envelope, 0, bytes);
 }
 
 StatusOr<std::string> KeyedCall::Repeat(StoredReply stored) const {
   if (stored.outcome == 0) return std::move(stored.bytes);
   if (stored.outcome < StoredReply::kInterrupted) {
-    const Status error(static_cast<absl::StatusCode>(stored.outcome), stored.bytes);
+    const Status error = StoredError(stored);
     // The sender of a derived key would otherwise run again and again for this error.
-    if (derived_ && InvitesRetry(error))
-      return AsHandlerError(
-          WithRetryAdvice(absl::DeadlineExceededError(stored.bytes), Reason::kFinal));
+    if (derived_ && InvitesRetry(error)) {
+      stored.outcome = static_cast<uint8_t>(absl::StatusCode::kDeadlineExceeded);
+      return AsHandlerError(WithRetryAdvice(StoredError(stored), Reason::kFinal));
+    }
     return AsHandlerError(WithRetryAdvice(error, Reason::kFinal));
   }
   const char* const way_out =
@@ -308,20 +307,10 @@ StatusOr<std::string> KeyedCall::Repeat(StoredReply stored) const {
 }
 
 void KeyedCall::Answer(Envelope& envelope, const StatusOr<std::string>& reply) const {
-  if (!envelope.is_ask()) {
-    if (!reply.ok()) ReportFailedTell(envelope, reply.status());
-    return;
-  }
-  if (!reply.ok()) {
-    FailAsk(&envelope, reply.status());
-  } else if (ClaimReply(&envelope)) {
-    void* const slot = envelope.ask().slot;
-    if (const std::exception_ptr thrown = Caught([&] { wire_->decode_reply(*reply, slot); })) {
-      envelope.signature->construct_error(slot,
-                                          DescribeException(thrown, "the Codec of the reply"));
-    }
-    FinishReply(&envelope);
-  }
+  // A call without a WireEntry can only have been refused.
+  if (wire_ != nullptr) return AnswerWithStored(envelope, *wire_, reply);
+  if (!envelope.is_ask()) return ReportFailedTell(envelope, reply.status());
+  FailAsk(&envelope, reply.status());
 }
 
 }  // namespace quern::internal

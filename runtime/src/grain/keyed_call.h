@@ -2,7 +2,8 @@
 // or runs its handler and stores the reply. It takes the place of the handler, behind the filters.
 //
 // The caller has chosen the key, or Quern has derived it. A derived key that cannot hold is ignored, and
-// changes nothing that the handler sees. It lives on the stack of the grain's turn.
+// changes nothing that the handler sees. The key of a step goes to a StepReceiver.
+// It lives on the stack of the grain's turn.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_KEYED_CALL_H_
 #define QUERN_RUNTIME_SRC_GRAIN_KEYED_CALL_H_
@@ -12,6 +13,7 @@
 
 #include "grain/derived_key.h"
 #include "grain/request_digest.h"
+#include "grain/step_key.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/internal/handler_table.h"
@@ -28,7 +30,8 @@ inline bool HasIdempotencyKey(const Envelope& envelope) {
   const EnvelopeExtra* const extra = FindExtra(envelope);
   return extra != nullptr && !extra->headers.empty() &&
          !(extra->headers.Find(kIdempotencyKeyHeader).empty() &&
-           extra->headers.Find(kDerivedKeyHeader).empty());
+           extra->headers.Find(kDerivedKeyHeader).empty() &&
+           extra->headers.Find(kStepKeyHeader).empty());
 }
 
 class KeyedCall {
@@ -64,7 +67,6 @@ class KeyedCall {
   // exception. Suspends.
   Status End(Envelope& envelope, const Turn& turn, const CopiedAsk* copy,
              const NestedCalls& nested);
-  void StoreReply(const Envelope& envelope, const CopiedAsk& copy);
   StatusOr<std::string> Repeat(StoredReply stored) const;
   // Adds to a transient error what a retry does.
   Status WithRetryAdvice(const Status& error, Reason reason) const;

@@ -61,6 +61,10 @@ uint64_t RequestDigest::OfNames() const {
   return wire_->message_form.has_layout ? ValueDigestOf(*wire_).OfNames(bytes_) : OfValue();
 }
 
+uint64_t RequestDigest::WithoutTimes() const {
+  return wire_->message_form.has_layout ? ValueDigestOf(*wire_).WithoutTimes(bytes_) : OfValue();
+}
+
 WallTime RequestDigest::AddTo(WallTime expires) const {
   expires = std::min(expires, WallTime::max() - Duration(kDigestInExpiryMask));
   return expires + TimeToDigest(expires, OfValue());

@@ -32,6 +32,8 @@ class RequestDigest {
   const std::string& bytes() const { return bytes_; }
   uint64_t OfValue() const;
   uint64_t OfNames() const;
+  // Like OfNames(), but all points in time count as equal.
+  uint64_t WithoutTimes() const;
 
   // Returns the expiry to store, which is at most 17 ms later.
   WallTime AddTo(WallTime expires) const;

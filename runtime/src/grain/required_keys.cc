@@ -14,6 +14,7 @@
 #include "base/short_name.h"
 #include "cell/turn.h"
 #include "grain/nested_calls.h"
+#include "grain/step_key.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/internal/handler_access.h"
@@ -44,6 +45,7 @@ class RequiredKeys final : public GrainFilter {
     const auto message = std::ranges::find(messages_, envelope.signature, &WireEntry::signature);
     if (message == messages_.end() || !HeadersOf(envelope).Find(kIdempotencyKeyHeader).empty() ||
         DerivedKey::Of(envelope, call.grain, (*message)->type_name()).has_value() ||
+        StepKey::Of(envelope, call.grain, (*message)->type_name()).has_value() ||
         HeadersOf(envelope).Find(kDerivedKeyHeader) == ExemptionFor(call.grain, **message)) {
       return next();
     }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "grain/grain_lock.h"
+#include "grain/step_ledger.h"
 #include "quern/runtime/context.h"
 #include "quern/runtime/internal/erasure.h"
 #include "quern/runtime/internal/unchecked_reads.h"
@@ -39,6 +40,15 @@ void RunErase(void* /*record*/, Envelope* envelope, Context&) {
   StatusOr<ErasedRecord> erased =
       EraseOwnRecord(OwnActivation::Get().value().id(), envelope->deadline()).value();
   if (envelope->is_ask()) AnswerWith<ErasedRecord>(envelope, std::move(erased));
+}
+
+// The handlers of those calls may have called further grains.
+void RunForgetReplies(void* erased_record, Envelope* envelope, Context& context) {
+  const auto& ids = static_cast<const workflow::ForgetReplies*>(envelope->message())->ids;
+  auto& ledger = context.system().Service<StepLedger>();
+  for (const std::string& id : ids) ledger.Finish(id, /*was_repeated=*/false);
+  auto* const record = static_cast<Record*>(erased_record);
+  if (record != nullptr && record->host() != nullptr) record->parts().replies().ForgetSteps(ids);
 }
 
 StatusOr<HistoryPage> PageAfter(Record& record, uint64_t after) {
@@ -88,6 +98,7 @@ Thunk WakeStateHandler(const Envelope& envelope) {
   if (envelope.signature == &kSignature<bool(AddLayout)>) return &RunAddLayout;
   if (envelope.signature == &kSignature<ErasedRecord(EraseRecord)>) return &RunErase;
   if (envelope.signature == &kSignature<HistoryPage(ReadHistory)>) return &RunReadHistory;
+  if (envelope.signature == &kSignature<void(workflow::ForgetReplies)>) return &RunForgetReplies;
   return envelope.signature == &kSignature<bool(WakeState)> ? &RunWake
                                                             : GrainLock::HandlerOf(envelope);
 }

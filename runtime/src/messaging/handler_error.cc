@@ -26,6 +26,10 @@ Status AsHandlerError(Status error) {
   return WithCause(std::move(error), ErrorCause::kFromHandler);
 }
 
+Status AsRefusalOfProgram(Status error) {
+  return WithCause(std::move(error), ErrorCause::kFromHandler, "refusal");
+}
+
 Status ForAsker(Envelope& ask, Status error) {
   if (ask.ask().completion->MarksHandlerErrors()) return error;
   return WithoutCause(std::move(error), ErrorCause::kFromHandler);

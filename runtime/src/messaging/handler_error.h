@@ -16,6 +16,9 @@ Status AfterEffects(const Status& error);
 // Returns `error` with the mark that IsHandlerError() looks for.
 Status AsHandlerError(Status error);
 
+// Marks the error of a filter or of OnActivate. It is not the runtime's, although IsHandlerError() is false.
+Status AsRefusalOfProgram(Status error);
+
 // Returns `error` without the causes that the asker of `ask` does not want.
 Status ForAsker(Envelope& ask, Status error);
 

@@ -47,6 +47,7 @@ class Record {
 
   // Lets a part commit alone from the save on that is being collected.
   void KeepValue() { keeps_value_ = true; }
+  bool keeps_value() const { return keeps_value_; }
 
   RecordValue& value() { return *value_; }
   PartSet& parts() { return parts_; }

@@ -64,9 +64,10 @@ void RecordTransaction::Stage(WriteQueue::Write& write, WriteMode mode) {
 StatusOr<StateSnapshot> RecordTransaction::Prepare() {
   prepares_ = true;
   Status made;
-  if (owes_save_) {
+  const bool has_key = record_.parts().StoresReplyOf(CurrentTurn()->envelope);
+  if (owes_save_ || (has_key && !record_.keeps_value())) {
     made = record_.Save(/*clears=*/false, WriteMode::kHold);
-  } else if (record_.parts().StoresReplyOf(CurrentTurn()->envelope)) {
+  } else if (has_key) {
     StoredReplies& replies = record_.parts().replies();
     made = record_.Commit(replies, *replies.Collect(/*clears=*/false), WriteMode::kHold);
   }

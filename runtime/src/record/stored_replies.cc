@@ -4,21 +4,21 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstring>
+#include <set>
 #include <utility>
 
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_cat.h>
 
 #include "quern/runtime/call_headers.h"
+#include "quern/runtime/internal/step_calls.h"
 #include "record/record.h"
-#include "record/row_formats.h"
+#include "record/reply_text.h"
 
 namespace quern::internal {
 namespace {
 
 constexpr size_t kRepliesInRecordBytesMax = 1024;  // with a store that keeps rows
-constexpr size_t kReplyHeadLetters = (sizeof(ReplyHead) + 2) / 3 * 4;
 // An activation that gets more calls than this reads the ids of all its rows, a page per call.
 constexpr int kLookupsWithoutFilter = 8;
 // Replies for derived keys let no record grow beyond this, so that they do not fail its saves on NATS.
@@ -26,66 +26,19 @@ constexpr size_t kRecordWithDerivedBytesMax = 768 << 10;
 // The id of the entry that expires at dropped_until().
 constexpr std::string_view kIdOfDropped = "~~~~~~~~~~~~~~~~~~~~";
 static_assert(kIdOfDropped.size() == kReplyIdLetters);
-// These bits of an expiry hold a digest of the message (RequestDigest).
-constexpr int64_t kDigestBitsOfExpiry = (int64_t{1} << 24) - 1;
+// A reply to a step is usually forgotten soon. It becomes a row only if it is older, or the record has so many bytes
+// of them. Without rows, a full grain refuses further steps, unless it can drop replies that are a day old.
+constexpr Duration kStepReplyInRecord = std::chrono::minutes(1);
+constexpr size_t kStepRepliesBytesMax = 256 << 10;
+constexpr Duration kStepReplyKeptMin = std::chrono::hours(24);
+// The id of the first entry for steps, if some were dropped. It has the expiry of the last of those.
+constexpr std::string_view kIdOfDroppedSteps = "~~~~~~~~~~~~~~~~~~~-";
+// The clocks of a step's node and of the grain's are assumed to differ by less.
+constexpr Duration kStepClockSkewMax = std::chrono::minutes(10);
 // The time for the removal of replies rises in steps of this share of keep_replies, so few saves change it.
 constexpr int kExpiryStepsPerKeep = 8;
 constexpr Duration kExpiryStepMin = std::chrono::seconds(1);
 constexpr Duration kExpiryStepMax = std::chrono::minutes(1);
-
-std::string EntryOfReply(const KeyedRequest& request, uint8_t outcome, std::string_view reply) {
-  const ReplyHead head{request.expires.time_since_epoch().count(), request.digest, outcome};
-  std::string data(reinterpret_cast<const char*>(&head), sizeof head);
-  return ReplyEntry(request.id, data.append(reply));
-}
-
-// Decodes at most `letters_max` behind the id of the first entry. Returns "" if they are damaged.
-std::string DataOfFirstReply(std::string_view text, size_t letters_max = SIZE_MAX) {
-  text = text.substr(0, kReplyIdLetters + std::min(letters_max, text.size()));
-  text = text.substr(0, text.find(','));
-  text.remove_prefix(std::min(kReplyIdLetters, text.size()));
-  std::string data;
-  if (!absl::WebSafeBase64Unescape({text.data(), text.size()}, &data)) data.clear();
-  return data;
-}
-
-// A damaged reply counts as interrupted.
-ReplyHead HeadOfReply(std::string_view data) {
-  ReplyHead head{0, 0, StoredReply::kInterrupted};
-  if (data.size() >= sizeof head) std::memcpy(&head, data.data(), sizeof head);
-  return head;
-}
-
-WallTime ExpiryOfReply(std::string_view data) {
-  return WallTime(Duration(int64_t{HeadOfReply(data).expires}));
-}
-
-StoredReply ReplyOfData(std::string data) {
-  const ReplyHead head = HeadOfReply(data);
-  data.erase(0, sizeof head);
-  return {head.digest, head.outcome, std::move(data), WallTime(Duration(int64_t{head.expires}))};
-}
-
-WallTime ExpiryOfFirstReply(std::string_view text) {
-  return ExpiryOfReply(DataOfFirstReply(text, kReplyHeadLetters));
-}
-
-// Returns the data of a reply that says only that its call has run.
-std::string ErasedReply(std::string_view data) {
-  const ReplyHead head{HeadOfReply(data).expires | kDigestBitsOfExpiry, 0, StoredReply::kErased};
-  return {reinterpret_cast<const char*>(&head), sizeof head};
-}
-
-// Returns the place of the last entry with this id, or npos.
-size_t PlaceOfReply(std::string_view text, const std::string& id) {
-  size_t place = text.starts_with(id) ? 0 : std::string_view::npos;
-  const std::string wanted = "," + id;
-  for (size_t from = 0; const void* at = memmem(text.data() + from, text.size() - from,
-                                                wanted.data(), wanted.size());) {
-    from = place = static_cast<size_t>(static_cast<const char*>(at) - text.data()) + 1;
-  }
-  return place;
-}
 
 std::optional<WallTime> RemovalTime(WallTime expiry, Duration keep_replies) {
   const Duration step =
@@ -121,7 +74,7 @@ Status StoredReplies::Load() {
     if (rest.starts_with(kIdOfDropped)) {
       dropped_until_ = std::max(dropped_until_, ExpiryOfFirstReply(rest));
     } else {
-      (rest.starts_with(kDerivedIdMark) ? derived_ : text_) += rest.substr(0, rest.find(',') + 1);
+      TextOf(rest) += rest.substr(0, rest.find(',') + 1);
       last_expiry_ = std::max(last_expiry_, ExpiryOfFirstReply(rest));
     }
   }
@@ -133,8 +86,13 @@ Status StoredReplies::Load() {
   return absl::OkStatus();
 }
 
+std::string& StoredReplies::TextOf(std::string_view id) {
+  return id.starts_with(kStepIdMark) ? steps_ : id.starts_with(kDerivedIdMark) ? derived_ : text_;
+}
+
 // The value that is saved now may have the changes of each running call, even if that ends before the write.
 StatusOr<PartChange> StoredReplies::Collect(bool /*clears*/) {
+  if (!running_.empty()) record().KeepValue();  // the reply commits alone
   for (Running& call : running_) {
     if (call.has_begun && !std::exchange(call.was_written, true)) call.is_in_image = false;
   }
@@ -149,11 +107,12 @@ RecordPart::OnStored StoredReplies::BeforeWrite() {
   if (row_count() != 0 && (moves ? first_due_ < now : image.part(name()).last_due < now)) {
     image.ExpireRows(name(), now);
   }
-  if (moves) MoveToRows();
+  if (moves) MoveToRows(std::exchange(text_, {}) + std::exchange(derived_, {}));
+  if (steps_.size() > kRepliesInRecordBytesMax && keeps_rows()) MoveOldStepsToRows(now);
   if (!derived_.empty() && !keeps_rows()) TrimDerived();
   UpdateDue(now);
   std::string& written = content().replies = text_;
-  written += derived_;
+  written.append(derived_).append(steps_);
   if (dropped_until_ >= now) {
     written +=
         EntryOfReply({std::string(kIdOfDropped), 0, dropped_until_}, StoredReply::kInterrupted, "");
@@ -169,7 +128,7 @@ RecordPart::OnStored StoredReplies::BeforeWrite() {
 // same holds for the rows.
 void StoredReplies::UpdateDue(WallTime now) {
   WallTime first = WallTime::max();
-  if (!text_.empty() || !derived_.empty()) {
+  if (!text_.empty() || !derived_.empty() || !steps_.empty()) {
     first = last_expiry_;
   } else if (dropped_until_ != WallTime::min() && dropped_until_ >= now) {
     first = dropped_until_;
@@ -207,7 +166,7 @@ void StoredReplies::EraseRecent(const Envelope* eraser) {
     call.request.expires =
         WallTime(Duration(call.request.expires.time_since_epoch().count() | kDigestBitsOfExpiry));
   }
-  for (std::string* text : {&text_, &derived_}) {
+  for (std::string* text : {&text_, &derived_, &steps_}) {
     const std::string all = std::exchange(*text, {});
     for (std::string_view rest = all; !rest.empty(); rest.remove_prefix(rest.find(',') + 1)) {
       const std::string data = DataOfFirstReply(rest, kReplyHeadLetters);
@@ -244,7 +203,7 @@ Status StoredReplies::EraseRows() {
 }
 
 void StoredReplies::TrimDerived() {
-  const size_t taken = BytesBesideReplies(content()) + text_.size();
+  const size_t taken = BytesBesideReplies(content()) + text_.size() + steps_.size();
   std::string_view rest = derived_;
   while (!rest.empty() && (rest.size() > kDerivedRepliesBytesMax ||
                            taken + rest.size() > kRecordWithDerivedBytesMax)) {
@@ -254,31 +213,73 @@ void StoredReplies::TrimDerived() {
   derived_.erase(0, derived_.size() - rest.size());
 }
 
-void StoredReplies::MoveToRows() {
-  const std::string text = std::exchange(text_, {}) + std::exchange(derived_, {});
+void StoredReplies::MoveToRows(std::string_view text) {
   for (std::string_view rest = text; !rest.empty(); rest.remove_prefix(rest.find(',') + 1)) {
     std::string data = DataOfFirstReply(rest);
     if (data.empty()) continue;
     const WallTime expires = ExpiryOfReply(data);
     const std::string_view id = rest.substr(0, kReplyIdLetters);
-    filter_.Add(id, expires);
+    if (!id.starts_with(kStepIdMark)) filter_.Add(id, expires);
     first_due_ = std::min(first_due_, expires);
     record().image().PutRow({name(), std::string(id), std::move(data), expires}, /*is_new=*/true);
   }
 }
 
-void StoredReplies::Expire(WallTime now) {
-  for (std::string* text : {&text_, &derived_}) {
-    std::string_view rest = *text;
-    while (!rest.empty() && ExpiryOfFirstReply(rest) < now) rest.remove_prefix(rest.find(',') + 1);
-    text->erase(0, text->size() - rest.size());
+void StoredReplies::MoveOldStepsToRows(WallTime now) {
+  const size_t bytes =
+      steps_.size() > kStepRepliesBytesMax
+          ? steps_.size()
+          : BytesExpiringBefore(steps_, now + kStepRepliesKept - kStepReplyInRecord);
+  const size_t kept = steps_.starts_with(kIdOfDroppedSteps) ? steps_.find(',') + 1 : 0;
+  if (bytes <= kept) return;
+  MoveToRows(std::string_view(steps_).substr(kept, bytes - kept));
+  steps_.erase(kept, bytes - kept);
+}
+
+bool StoredReplies::MakeRoomForStep(WallTime now) {
+  const auto has_room = [this] {
+    const size_t others = BytesBesideReplies(content()) + text_.size() + derived_.size();
+    return steps_.size() < kRepliesInRecordBytesMax ||
+           (steps_.size() < kStepRepliesBytesMax &&
+            others + steps_.size() < kRecordWithDerivedBytesMax);
+  };
+  if (has_room()) return true;
+  const WallTime old = now + kStepRepliesKept - kStepReplyKeptMin;
+  if (const size_t bytes = BytesExpiringBefore(steps_, old); bytes != 0) {
+    steps_.replace(
+        0, bytes,
+        EntryOfReply({std::string(kIdOfDroppedSteps), 0, old}, StoredReply::kInterrupted, ""));
   }
+  return has_room();
+}
+
+bool StoredReplies::MayHaveForgottenStep(WallTime since) const {
+  WallTime gone = record().host()->WallNow();
+  if (steps_.starts_with(kIdOfDroppedSteps)) gone = std::max(gone, ExpiryOfFirstReply(steps_));
+  return since <= gone - kStepRepliesKept + kStepClockSkewMax;
+}
+
+void StoredReplies::ForgetSteps(const std::vector<std::string>& ids) {
+  if (steps_.empty()) return;
+  const auto remove = [&] {
+    const std::set<std::string_view> forgotten(ids.begin(), ids.end());
+    const std::string all = std::exchange(steps_, {});
+    for (std::string_view rest = all; !rest.empty(); rest.remove_prefix(rest.find(',') + 1)) {
+      if (!forgotten.contains(rest.substr(0, kReplyIdLetters)))
+        steps_ += rest.substr(0, rest.find(',') + 1);
+    }
+  };
+  record().Commit(*this, {std::cref(remove)}, WriteMode::kHold).IgnoreError();
+}
+
+void StoredReplies::Expire(WallTime now) {
+  for (std::string* text : {&text_, &derived_, &steps_})
+    text->erase(0, BytesExpiringBefore(*text, now));
   filter_.Expire(now);
 }
 
-std::optional<StoredReply> StoredReplies::FindInText(const KeyedRequest& request,
-                                                     WallTime now) const {
-  const std::string_view text = request.is_derived() ? derived_ : text_;
+std::optional<StoredReply> StoredReplies::FindInText(const KeyedRequest& request, WallTime now) {
+  const std::string_view text = TextOf(request.id);
   const size_t place = PlaceOfReply(text, request.id);
   if (place == std::string_view::npos) return std::nullopt;
   StoredReply stored = ReplyOfData(DataOfFirstReply(text.substr(place)));
@@ -303,7 +304,7 @@ StatusOr<std::optional<StoredReply>> StoredReplies::FindInRows(const std::string
     if (Status learned = LearnRows(); !learned.ok()) return learned;
   }
   const bool is_unknown = unknown_from_.has_value() && id >= *unknown_from_;
-  if (!is_unknown && !filter_.MayContain(id)) return std::nullopt;
+  if (!is_unknown && !id.starts_with(kStepIdMark) && !filter_.MayContain(id)) return std::nullopt;
   const StatusOr<std::optional<StoredRow>> row = FindRow(id);
   if (!row.ok()) return row.status();
   if (!row->has_value() || ExpiryOfReply(*(*row)->data) < now) return std::nullopt;
@@ -316,14 +317,18 @@ StatusOr<std::optional<StoredReply>> StoredReplies::FindOrBegin(const Envelope* 
   Expire(now);
   if (std::optional<StoredReply> stored = FindInText(request, now)) return stored;
   running_.push_back({envelope, request});  // a duplicate waits for it during the read
-  StatusOr<std::optional<StoredReply>> stored = FindInRows(request.id, now);
+  StatusOr<std::optional<StoredReply>> stored = std::nullopt;
+  if (!request.is_first_attempt) stored = FindInRows(request.id, now);
   if (stored.ok() && !stored->has_value()) {
-    if (text_.size() < kStoredRepliesBytesMax || keeps_rows() || request.is_derived()) {
+    const bool has_room = request.is_of_step()
+                              ? keeps_rows() || MakeRoomForStep(now)
+                              : text_.size() < kStoredRepliesBytesMax || request.is_derived();
+    if (has_room || keeps_rows()) {
       CallOf(envelope).has_begun = true;
       return stored;
     }
     stored = absl::ResourceExhaustedError(absl::StrCat(
-        record().queue().id().ToString(), " keeps ", text_.size(),
+        record().queue().id().ToString(), " keeps ", TextOf(request.id).size(),
         " bytes of replies: try again later, or lower keep_replies; a store with rows has no such "
         "limit"));
   }
@@ -380,6 +385,14 @@ void StoredReplies::Withdraw(const Envelope* envelope) {
   record().Commit(*this, {std::cref(remove)}, WriteMode::kHold).IgnoreError();
 }
 
+void StoredReplies::Retract(const Envelope* envelope) {
+  const auto remove = [&] {
+    CallOf(envelope).was_written = false;
+    Forget(envelope);
+  };
+  record().Commit(*this, {std::cref(remove)}, WriteMode::kHold).IgnoreError();
+}
+
 bool StoredReplies::WasWritten(const Envelope* envelope) const {
   return std::ranges::find(running_, envelope, &Running::envelope)->was_written;
 }
@@ -398,7 +411,7 @@ void StoredReplies::Remove(const Envelope* envelope, std::optional<uint8_t> outc
   const auto call = std::ranges::find(running_, envelope, &Running::envelope);
   if (call == running_.end()) return;
   if (outcome.has_value() || call->was_written || call->note.has_value()) {
-    std::string& text = call->request.is_derived() ? derived_ : text_;
+    std::string& text = TextOf(call->request.id);
     const size_t former = call->replaces ? PlaceOfReply(text, call->request.id) : std::string::npos;
     if (former != std::string::npos) text.erase(former, text.find(',', former) + 1 - former);
     if (call->is_erased) {
@@ -419,7 +432,9 @@ bool StoredReplies::Runs(const Envelope* envelope) const {
 
 bool StoredReplies::HoldsSavesOf(const Envelope* envelope) const {
   const auto call = std::ranges::find(running_, envelope, &Running::envelope);
-  return call != running_.end() && !call->request.is_derived();
+  if (call == running_.end()) return false;
+  const bool has_chosen_keys = record().host()->options().keep_replies != Duration::zero();
+  return !call->request.is_derived() || (call->request.is_of_step() && has_chosen_keys);
 }
 
 // The handlers of a grain that wait at the same time run on one worker, so no notification is missed.

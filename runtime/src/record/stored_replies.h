@@ -24,13 +24,17 @@ class Envelope;
 
 // The id of a derived key begins with this letter, which base64 lacks.
 inline constexpr char kDerivedIdMark = '~';
+// The id of a step's call is a derived one that begins so.
+inline constexpr std::string_view kStepIdMark = "~~";
 
 struct KeyedRequest {
   bool is_derived() const { return id.starts_with(kDerivedIdMark); }
+  bool is_of_step() const { return id.starts_with(kStepIdMark); }
 
   std::string id;       // from StoredReplies::IdOf()
   uint64_t digest = 0;  // of the message
   WallTime expires;
+  bool is_first_attempt = false;  // of a step, so no row has its reply
 };
 
 struct StoredReply {
@@ -63,7 +67,7 @@ class StoredReplies final : public RecordPart {
   // Begins a call whose reply will replace the one that FindOrBegin() has just returned.
   void BeginAgain(const Envelope* envelope, const KeyedRequest& request);
   bool Runs(const Envelope* envelope) const;
-  // Returns true if the call runs, and its key is not derived.
+  // Returns true if the call runs, and its key is not derived, or is that of a step in a kind with keep_replies.
   bool HoldsSavesOf(const Envelope* envelope) const;
   // Returns true if the record has been saved while the call ran. It counts as interrupted there.
   bool WasWritten(const Envelope* envelope) const;
@@ -74,10 +78,17 @@ class StoredReplies final : public RecordPart {
   // Returns the latest expiry of a reply for a derived key that was dropped for lack of room.
   WallTime dropped_until() const { return dropped_until_; }
 
+  // Returns true if a reply to a step that was stored at this time or later may be gone.
+  bool MayHaveForgottenStep(WallTime since) const;
+  // Removes these replies to steps, unless they are rows by now. It does not wait for the write. Suspends.
+  void ForgetSteps(const std::vector<std::string>& ids);
+
   // Ends a call, and saves its reply without waiting for the write. Suspends.
   void End(const Envelope* envelope, uint8_t outcome, std::string_view bytes);
   // Ends a call that has had no effect, and removes its note. Suspends.
   void Withdraw(const Envelope* envelope);
+  // Ends a call that has saved, and may run again all the same. Suspends.
+  void Retract(const Envelope* envelope);
   // Ends a call without a reply, if it still runs. It is forgotten, unless it was written or noted.
   void Forget(const Envelope* envelope);
 
@@ -117,17 +128,22 @@ class StoredReplies final : public RecordPart {
   void Remove(const Envelope* envelope, std::optional<uint8_t> outcome, std::string_view bytes);
   void Expire(WallTime now);
   void UpdateDue(WallTime now);
-  void MoveToRows();
+  std::string& TextOf(std::string_view id);
+  void MoveToRows(std::string_view text);
+  void MoveOldStepsToRows(WallTime now);
+  // Returns false if the record has no room for another reply to a step.
+  bool MakeRoomForStep(WallTime now);
   void TrimDerived();
-  std::optional<StoredReply> FindInText(const KeyedRequest& request, WallTime now) const;
+  std::optional<StoredReply> FindInText(const KeyedRequest& request, WallTime now);
   StatusOr<std::optional<StoredReply>> FindInRows(const std::string& id, WallTime now);
   // Adds a page of the rows of earlier activations to the filter.
   Status LearnRows();
 
   std::string text_;     // the entries from the oldest on, each followed by a comma
   std::string derived_;  // likewise, for derived keys
+  std::string steps_;    // likewise, for steps
   WallTime dropped_until_ = WallTime::min();
-  WallTime last_expiry_ = WallTime::min();  // no entry of the two texts expires later
+  WallTime last_expiry_ = WallTime::min();  // no entry of the texts expires later
   std::optional<WallTime> due_;
   ReplyFilter filter_;
   std::optional<std::string> unknown_from_;  // the filter may lack the ids from this one on

@@ -26,6 +26,11 @@ class CallKeys {
   // Notes that an awaited ask has failed. Never suspends.
   virtual void OnFailedAsk(const Status& error) = 0;
 
+  // If the first returns true, the second precedes OnFailedAsk(), and its error has the cause kFromHandler unless
+  // it is the runtime's. `is_of_last_call`: the calling fiber has sent nothing since that ask.
+  virtual bool WantsOrigins() const { return false; }
+  virtual void OnErrorWithOrigin(const Status& /*error*/, bool /*is_of_last_call*/) {}
+
  protected:
   ~CallKeys() = default;
 };

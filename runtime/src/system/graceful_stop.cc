@@ -11,8 +11,10 @@
 #include "cell/dead_letters.h"
 #include "quern/runtime/event_stream.h"
 #include "quern/runtime/internal/interrupted_tell.h"
+#include "quern/runtime/internal/step_calls.h"
 #include "quern/runtime/internal/work_round.h"
 #include "quern/runtime/shutdown.h"
+#include "quern/runtime/system.h"
 #include "quern/support/futex.h"
 #include "scheduler/step_driver.h"
 #include "scheduler/waiter.h"
@@ -87,11 +89,13 @@ struct Losses {
 
 }  // namespace
 
-Status StopGracefully(SystemCore& core) {
+Status StopGracefully(System& system) {
+  SystemCore& core = *system.core();
   const Duration timeout = core.options().stop_timeout;
   const Time deadline = TimeAfter(core.clock().Now(), timeout);
   const auto losses = std::make_shared<Losses>();
-  const auto flush = [&core, losses, deadline] {
+  const auto flush = [&system, &core, losses, deadline] {
+    system.Service<StopOfSteps>().has_begun = true;
     losses->in_mailboxes = MailboxFlush(core).Run((deadline - core.clock().Now()) / 3 * 2);
     return absl::OkStatus();
   };

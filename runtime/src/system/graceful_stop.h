@@ -9,13 +9,17 @@
 #include "quern/runtime/internal/unfinished_work.h"
 #include "quern/runtime/status.h"
 
+namespace quern {
+class System;
+}
+
 namespace quern::internal {
 
 class SystemCore;
 
 // Stops the system within its stop_timeout. Blocks the thread. Fails as SystemCore::StopBy(), and with:
 //   DEADLINE_EXCEEDED  Accepted tells were dropped; the text counts them.
-Status StopGracefully(SystemCore& core);
+Status StopGracefully(System& system);
 
 // Adds the mailboxes of busy grains and actors to `work`. Blocks the thread.
 void AddBusyMailboxes(SystemCore& core, std::vector<UnfinishedWork>& work);

@@ -17,6 +17,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "quern/runtime/internal/stop_signals.h"
+#include "quern/runtime/system.h"
 #include "quern/support/futex.h"
 #include "system/graceful_stop.h"
 #include "system/system_core.h"
@@ -175,7 +176,8 @@ void ForgetSignalsOfParent() ABSL_NO_THREAD_SAFETY_ANALYSIS {
   stop_signals.Reset();
 }
 
-Status RunUntilSignal(SystemCore& core) {
+Status RunUntilSignal(System& system) {
+  SystemCore& core = *system.core();
   if (core.CallerOfStop() != SystemCore::StopCaller::kOutside) {
     return core.CannotWait("RunUntilSignal()");
   }
@@ -195,7 +197,7 @@ Status RunUntilSignal(SystemCore& core) {
       // the handler only after the wait, would then never run it.
       support::FutexWait(word, 0, support::kSleepMax);
     }
-    status = StopGracefully(core);
+    status = StopGracefully(system);
   }
   ForgetWord();
   EndCatchingEarly();

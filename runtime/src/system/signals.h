@@ -6,6 +6,10 @@
 
 #include "quern/runtime/status.h"
 
+namespace quern {
+class System;
+}
+
 namespace quern::internal {
 
 class SystemCore;
@@ -20,7 +24,7 @@ void CatchSignalsOfInit();
 void ForgetSignalsOfParent();
 
 // Implements System::RunUntilSignal(). Blocks the thread.
-Status RunUntilSignal(SystemCore& core);
+Status RunUntilSignal(System& system);
 
 // Enables the crash reports of a system that has SystemOptions::crash_reporter. Like
 // InstallCrashReporter(), but takes only signals that the process neither handles nor ignores, and

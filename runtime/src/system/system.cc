@@ -92,7 +92,7 @@ Status System::StopWithin(Duration timeout) {
 }
 
 void System::CatchSignals() { internal::CatchSignals(); }
-Status System::RunUntilSignal() { return internal::RunUntilSignal(*core_); }
+Status System::RunUntilSignal() { return internal::RunUntilSignal(*this); }
 
 void System::RequestStop() { core_->RequestStop(); }
 

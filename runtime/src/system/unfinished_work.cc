@@ -8,6 +8,7 @@
 #include "actor/marks.h"
 #include "cell/dead_letters.h"
 #include "grain/grain_host.h"
+#include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/system.h"
 #include "system/backlog.h"
@@ -34,12 +35,12 @@ void AddBusyGrains(SystemCore& core, std::vector<UnfinishedWork>& work) {
   }
 }
 
-// The services list the work of their helpers.
+// The services list the work of their helpers, except for the steps of workflows.
 void FindBusyActors(ActorNode& parent, std::vector<CellPtr<ActorNode>>& busy) {
   Family* const family = parent.family_if_any();
   if (family == nullptr) return;
   for (CellPtr<ActorNode>& child : family->children.All()) {
-    if (HasMark<HelperActor>(*child)) continue;
+    if (HasMark<HelperActor>(*child) && !HasMark<RunsProgramCode>(*child)) continue;
     FindBusyActors(*child, busy);
     if (child->CountIfIdle() != size_t{0}) busy.push_back(std::move(child));
   }

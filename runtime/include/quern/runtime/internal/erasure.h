@@ -7,10 +7,22 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/history_reads.h"
+
+namespace quern::workflow {
+
+// Lets a grain forget its replies to steps that are recorded (step_calls.h).
+struct ForgetReplies {
+  static constexpr std::string_view kQuernName = "quern.ForgetReplies";
+  std::vector<std::string> ids = {};
+};
+
+}  // namespace quern::workflow
 
 namespace quern::internal {
 
@@ -26,7 +38,7 @@ struct ErasedRecord {
 
 // All messages that the record of a grain handles. It begins with those of WakeStateApi.
 struct RecordApi : Protocol<bool(WakeState), bool(AddLayout), ErasedRecord(EraseRecord),
-                            HistoryPage(ReadHistory)> {
+                            HistoryPage(ReadHistory), void(workflow::ForgetReplies)> {
   static constexpr std::string_view kKind = WakeStateApi::kKind;
 };
 
