@@ -8,6 +8,10 @@ quern_cc_test(
   NAME quern_transaction_test
   SRCS storm_test.cc transaction_test.cc workflow_test.cc ../examples/transactions_test.cc
   DEPS quern::node_testing quern::runtime_testing quern::fetch absl::strings)
+quern_cc_test(
+  NAME quern_step_test
+  SRCS step_calls_test.cc step_ends_test.cc step_places_test.cc
+  DEPS quern::node_testing quern::runtime_testing quern::fetch absl::strings)
 quern_cc_test(NAME quern_contention_test SRCS contention_test.cc DEPS quern::node_testing quern::runtime_testing)
 
 quern_cc_test(

@@ -4,44 +4,54 @@
 
 #include <absl/strings/str_cat.h>
 
-#include "quern/runtime/fiber_group.h"
 #include "schedule/recurrence.h"
+#include "workflow/parallel_steps.h"
 #include "workflow/replay.h"
+#include "workflow/step_places.h"
 
 namespace quern {
 
 using workflow::Bytes;
 using workflow::Sort;
 
+namespace {
+
+// Makes the attempt of a single step if that is due, and returns its result.
+Bytes TryAlone(workflow::Replay& replay, uint32_t position, std::string_view name,
+               const StepPolicy& policy, const workflow::Replay::Work& work) {
+  if (replay.IsDue(position, nullptr)) {
+    auto& places = replay.system().Service<workflow::StepPlaces>();
+    if (places.Take(replay.id(), name)) {
+      replay.Try(position, nullptr, policy, work);
+      places.Release(replay.id(), name);
+    } else {
+      replay.EndWith(workflow::End::kQueues, workflow::Value{std::string(name)});
+    }
+  }
+  return replay.ResultAt(position);
+}
+
+}  // namespace
+
 uint32_t Flow::version() const { return replay_.version(); }
-const std::string& Flow::key() const { return replay_.key(); }
+const std::string& Flow::key() const { return replay_.id().key; }
 System& Flow::system() const { return replay_.system(); }
 
-std::vector<Bytes> Flow::RunSteps(const Call& call, std::optional<size_t> count, const Work& work) {
-  std::vector<uint32_t> positions;
-  for (size_t i = 0; i < count.value_or(1); ++i) {
-    std::string name(call.name);
-    if (count.has_value()) absl::StrAppend(&name, " ", i + 1, "/", *count);
-    positions.push_back(replay_.Expect({std::move(name), Sort::kStep, {call.form}}));
-  }
-  size_t next = 0;
-  const auto try_all = [&] {
-    while (next < positions.size()) {
-      const size_t index = next++;
-      replay_.Try(positions[index], call.policy, std::bind_front(std::cref(work), index));
-    }
+Bytes Flow::RunStep(const Call& call, const Work& work) {
+  const uint32_t position = replay_.Expect({std::string(call.name), Sort::kStep, {call.form}});
+  return TryAlone(replay_, position, call.name, call.policy, std::bind_front(std::cref(work), 0));
+}
+
+std::vector<Bytes> Flow::RunSteps(const Call& call, size_t count, size_t bytes_min,
+                                  const Work& work) {
+  const workflow::Replay::Parallel all =
+      replay_.ExpectAll(std::string(call.name), {call.form}, count, bytes_min);
+  const auto attempt = [&](uint32_t position) {
+    replay_.Try(position, &all, call.policy,
+                std::bind_front(std::cref(work), position - all.first));
   };
-  if (positions.size() > 1 && replay_.runs_steps()) {
-    FiberGroup group;
-    for (size_t i = 0; i < std::min(positions.size(), kWorkflowStepsAtOnceMax); ++i)
-      group.Go(try_all);
-    group.Wait().IgnoreError();  // if no fiber could be started, this one does the work
-  }
-  try_all();
-  std::vector<Bytes> results;
-  results.reserve(positions.size());
-  for (const uint32_t position : positions) results.push_back(replay_.ResultAt(position));
-  return results;
+  if (replay_.runs_steps()) workflow::ParallelSteps(replay_, all, attempt).Run();
+  return replay_.ResultsOf(all);
 }
 
 // The workflow stalls if a kind or a store cannot take part, or a handler throws, because a correction can help.
@@ -62,7 +72,7 @@ Bytes Flow::RunTransaction(const Call& call, std::vector<Participant> grains,
     replay_.BeginCommit(position);
     return result;
   };
-  replay_.Try(position, call.policy, [&](const Attempt&) -> Bytes {
+  return TryAlone(replay_, position, call.name, call.policy, [&](const Attempt&, Status&) -> Bytes {
     Bytes result = quern::Transact(grains, work_and_note);
     if (!absl::IsUnknown(result.status()) &&
         (has_begun || !absl::IsFailedPrecondition(result.status())))
@@ -70,18 +80,19 @@ Bytes Flow::RunTransaction(const Call& call, std::vector<Participant> grains,
     replay_.Stall(std::string(result.status().message()));
     return absl::UnavailableError(result.status().message());
   });
-  return replay_.ResultAt(position);
 }
 
 Bytes Flow::Wait(std::string_view name, std::string_view signal, Duration duration) {
   if (!signal.empty() && std::ranges::count(replay_.program().signals, signal) == 0)
     replay_.Stall("its WorkflowApi does not list the signal " + std::string(signal));
+  const WallTime now = system().clock().WallNow();
   return replay_.ResultAt(
       replay_.Expect({.name = std::string(name),
                       .sort = signal.empty() ? Sort::kSleep : Sort::kSignal,
                       .type = std::string(signal),
-                      .due = schedule::WallTimeAfter(system().clock().WallNow(),
-                                                     std::max(duration, Duration()))}));
+                      .due = schedule::WallTimeAfter(now, std::max(duration, Duration())),
+                      .began = now,
+                      .changed = now}));
 }
 
 Status Flow::RestartWith(std::string_view type, Bytes input) {

@@ -1,23 +1,30 @@
 #include "quern/workflow/internal/host.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
 
+#include "quern/runtime/fiber_group.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/quarantine.h"
 #include "quern/runtime/internal/release_check.h"
 #include "quern/runtime/internal/schedule_homes.h"
+#include "quern/runtime/internal/step_calls.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/schedules.h"
-#include "schedule/counters.h"
+#include "quern/support/backoff.h"
 #include "schedule/shard_protocol.h"
+#include "workflow/clock_watch.h"
+#include "workflow/describe.h"
+#include "workflow/gauges.h"
 #include "workflow/progress.h"
 #include "workflow/replay.h"
+#include "workflow/step_places.h"
 #include "workflow/wake_part.h"
 
 namespace quern::workflow {
@@ -28,6 +35,8 @@ constexpr Duration kIdleTimeout = std::chrono::seconds(5);
 constexpr Duration kTimedWaitMax = kOutboxWakeEvery + kIdleTimeout;
 // A longer wait is worth a schedule in place of a wake-up entry, which ticks.
 constexpr Duration kTickingWaitMax = std::chrono::seconds(90);
+// A workflow that queues tries by itself after this time per waiting one, so that all cause few writes.
+constexpr Duration kQueuedWaitPerWorkflow = std::chrono::milliseconds(5);
 
 std::string ScheduleName(WallTime due) {
   return "quern.workflow." + std::to_string(due.time_since_epoch().count());
@@ -35,23 +44,9 @@ std::string ScheduleName(WallTime due) {
 
 bool HasWaitUntil(const Record& record, WallTime due) {
   return std::ranges::any_of(record.entries, [due](const auto& at) {
-    return !at.second.has_ended && at.second.due == due;
+    return !at.second.has_ended && DueOf(at.second) == due;
   });
 }
-
-struct Stalls final : SystemService {
-  explicit Stalls(System& /*system*/) {}
-  void Stop() override {}
-  void AddMetrics(MetricsSnapshot& snapshot) const override {
-    snapshot.metrics.push_back(
-        {.name = metric_names::kWorkflowsStalled,
-         .kind = MetricKind::kGauge,
-         .value = static_cast<double>(count),
-         .help = "Workflows on this node that cannot continue with the present code."});
-  }
-
-  std::atomic<int64_t> count{0};
-};
 
 // The grain shares the Replay, to interrupt it.
 class Runner final : public Actor<Protocol<void(Resume)>> {
@@ -88,7 +83,7 @@ Status RehearseStored(System& system, const std::shared_ptr<const Program>& prog
                            read, absl::StrCat("its result does not parse: ", read.message()));
   }
   if (!IsUnderWay(*record)) return absl::OkStatus();
-  Status runs = Replay(system, id, program, *record).Rehearse();
+  Status runs = Replay(system, id, program, *record, {}).Rehearse();
   for (const Signal& signal : record->signals)
     runs.Update(program->try_decode(signal.type, {signal.bytes, signal.sign}));
   return runs.ok()
@@ -127,11 +122,14 @@ class Host::Impl {
       : owner_(owner),
         program_(std::move(program)),
         state_(grain),
+        chunks_(grain, "chunks"),
         wake_(grain, *state_, [this] { return OnWake(); }) {}
   ~Impl() { StopRun(); }
 
   Record& record() { return *state_; }
-  Progress progress() { return {*state_, *program_, Now(), internal::RandomOf(own_->system())}; }
+  Progress progress() {
+    return {*state_, chunks_, *program_, Now(), internal::RandomOf(own_->system())};
+  }
   bool IsRun(uint64_t number) const { return replay_ != nullptr && replay_->number() == number; }
   Status CheckHome() const;
 
@@ -140,26 +138,33 @@ class Host::Impl {
   StatusOr<Noted> Take(const Note& note);
   Status Take(const End& end);
   void Answer();
+  void Cancel();
   void OnDeactivate();
 
  private:
   WallTime Now() const { return own_->system().clock().WallNow(); }
   Ref<OwnApi> Self() const { return own_->system().Grain<OwnApi>(own_->id().key, own_->id().kind); }
   Status OnWake();
-  void StartRun();
+  bool IsClosing() const { return own_->system().Service<internal::StopOfSteps>().has_begun; }
+  void StartRun(const Doubt& doubt);
   void StopRun();
-  void Watch();
+  // Gives the open steps time to end, unless a stop has done that. Suspends.
+  void AwaitOpenSteps();
+  void Watch(bool has_changed);
+  void Report();
 
   const std::optional<internal::OwnActivation> own_ = internal::OwnActivation::Get();
   Owner& owner_;
   const std::shared_ptr<const Program> program_;
   State<Record> state_;
+  Chunks chunks_;
   WakePart wake_;
   std::shared_ptr<Replay> replay_;
   Ref<Runner::Api> runner_;
   std::shared_ptr<void> active_;
   Time timer_ = Time::min();
   std::optional<schedule::GaugeShare> stalled_;
+  std::optional<schedule::GaugeShare> failing_;
 };
 
 Status Host::Impl::CheckHome() const {
@@ -176,14 +181,20 @@ Status Host::Impl::Advance(bool has_changed) {
     progress().Recover();
     has_changed = true;
   }
-  const bool runs = progress().BeginRun();
+  has_changed |= progress().NoteClock();
+  if (state_->is_queued && own_->system().Service<StepPlaces>().HasReservation(own_->id()))
+    progress().Interrupt();
+  const bool awaited_cancellation = AwaitsCancellation(*state_);
+  const std::optional<Doubt> runs = IsClosing() ? std::nullopt : progress().BeginRun();
   const auto outdated = state_->scheduled != NextAction(*state_)
                             ? std::exchange(state_->scheduled, std::nullopt)
                             : std::nullopt;
   if (Status saved = has_changed || runs || outdated ? state_.SaveSoon() : Status(); !saved.ok())
     return saved;
-  if (runs) StartRun();
-  Watch();
+  if (runs) StartRun(*runs);
+  if (awaited_cancellation && !AwaitsCancellation(*state_)) owner_.AnswerCancellations({});
+  Watch(has_changed);
+  Report();
   // A late cancellation is harmless, because only a wait that has ended can have this name.
   if (outdated > Now() && !HasWaitUntil(*state_, *outdated)) {
     const GrainId& id = own_->id();
@@ -194,9 +205,16 @@ Status Host::Impl::Advance(bool has_changed) {
 }
 
 // The gate holds the tell, so the run begins only when the record says so. After a failure the wake-up recovers it.
-void Host::Impl::StartRun() {
+void Host::Impl::StartRun(const Doubt& doubt) {
   StopRun();
-  replay_ = std::make_shared<Replay>(own_->system(), own_->id(), program_, *state_);
+  Replay::Start start{.doubt = doubt,
+                      .room_for_chunks = RoomForChunks(*state_, wake_.keeps_rows())};
+  for (const auto& [number, chunk] : chunks_) {
+    for (const auto& [position, outcome] : std::views::zip(chunk.positions, chunk.outcomes))
+      start.outcomes[position] = outcome;
+  }
+  replay_ =
+      std::make_shared<Replay>(own_->system(), own_->id(), program_, *state_, std::move(start));
   runner_ = own_->system()
                 .SpawnUnnamed<Runner>(RunnerOptions(own_->id()), replay_)
                 .value_or(Ref<Runner::Api>());
@@ -209,22 +227,33 @@ void Host::Impl::StopRun() {
   std::exchange(runner_, {}).Stop();
 }
 
-// A stalled workflow stays active, so that its node reports it.
-void Host::Impl::Watch() {
+// A workflow that is stalled or keeps failing stays active, so that its node reports it.
+void Host::Impl::Watch(bool has_changed) {
   System& system = own_->system();
-  const Duration wait =
-      std::max(NextAction(*state_).value_or(WallTime::max()) - Now(), Duration(1));
-  const bool stays = wait <= kTimedWaitMax || !state_->stall.empty();
+  const std::optional<WallTime> due = NextAction(*state_);
+  const Duration wait = std::max(due.value_or(WallTime::max()) - Now(), Duration(1));
+  const bool stays = wait <= kTimedWaitMax || !state_->stall.empty() || KeepsFailing(*state_);
   if (stays != (active_ != nullptr)) active_ = stays ? own_->KeepActive() : nullptr;
+  if (has_changed && due.has_value() && wait > kTimedWaitMax)
+    system.Service<ClockWatch>().NoteWait(own_->id(), Now());
   const Time now = system.clock().Now();
-  if (stays && state_->stage == Stage::kWaiting && !state_->needs_retry &&
+  if (stays && state_->stage == Stage::kWaiting && !state_->needs_retry && !IsClosing() &&
       (timer_ <= now || TimeAfter(now, wait) < timer_)) {
     timer_ = TimeAfter(now, wait);
     owner_.ResumeAfter(wait);
   }
+}
+
+void Host::Impl::Report() {
+  System& system = own_->system();
+  if (!KeepsFailing(*state_)) {
+    failing_.reset();
+  } else if (!failing_.has_value()) {
+    failing_.emplace(system.Service<Gauges>().failing(own_->id().kind)).Set(1);
+  }
   if (state_->stall.empty()) return stalled_.reset();
   if (stalled_.has_value()) return;
-  stalled_.emplace(system.Service<Stalls>().count).Set(1);
+  stalled_.emplace(system.Service<Gauges>().stalled()).Set(1);
   system.logger().Log(LogLevel::kWarn, "a workflow has stalled",
                       {{"workflow", own_->id()}, {"why", state_->stall}});
 }
@@ -257,26 +286,68 @@ Status Host::Impl::Take(const End& end) {
   replay_.reset();
   runner_ = {};
   progress().Take(end);
-  Status saved = Advance(/*has_changed=*/true);
-  if (saved.ok()) Answer();
-  return saved;
+  System& system = own_->system();
+  if (end.cause == End::kQueues) {
+    const size_t waiting = system.Service<StepPlaces>().Join(own_->id(), end.outcome.bytes);
+    progress().QueueFor(support::Jittered(
+        2 * kTimedWaitMax + kQueuedWaitPerWorkflow * static_cast<int64_t>(waiting),
+        internal::RandomOf(system)));
+  }
+  if (Status saved = Advance(/*has_changed=*/true); !saved.ok() || state_->stage != Stage::kEnded)
+    return saved;
+  Answer();
+  owner_.AnswerCancellations(progress().Cancel());
+  if (!state_->signals.empty()) {
+    system.logger().Log(LogLevel::kWarn, "a workflow has ended without reading its signals",
+                        {{"workflow", own_->id()},
+                         {"signals", state_->signals.size()},
+                         {"first", state_->signals.front().type}});
+  }
+  return {};
+}
+
+void Host::Impl::Cancel() {
+  Status done = progress().Cancel();
+  if (done.ok()) done = Advance(/*has_changed=*/AwaitsCancellation(*state_));
+  if (!done.ok() || !AwaitsCancellation(*state_)) owner_.AnswerCancellations(done);
 }
 
 void Host::Impl::Answer() {
   if (state_->stage == Stage::kUnstarted) return owner_.AnswerAll(NotStarted());
   if (state_->stage != Stage::kEnded) return;
   const Status status = state_->result.status();
-  if (IsTransient(status))
-    return owner_.AnswerAll(
-        absl::FailedPreconditionError("the workflow has failed: " + status.ToString()));
-  owner_.AnswerAll(status.ok() ? Bytes(state_->result.value()) : status);
+  Outcome result = state_->result;
+  if (IsTransient(status)) {
+    result.code = static_cast<int32_t>(absl::StatusCode::kFailedPrecondition);
+    result.bytes = "the workflow has failed: " + Status(status.code(), status.message()).ToString();
+  }
+  owner_.AnswerAll(result.result());
+}
+
+void Host::Impl::AwaitOpenSteps() {
+  System& system = own_->system();
+  const Time until =
+      TimeAfter(system.clock().Now(), system.Service<internal::StopOfSteps>().patience);
+  support::Backoff backoff(std::chrono::milliseconds(2), std::chrono::milliseconds(100));
+  while (!replay_->open_steps().Close() && !replay_->is_over() && !IsClosing() &&
+         !internal::IsStopping(system) && internal::CallerMayServe() &&
+         system.clock().Now() < until && SleepFor(backoff.Next()).ok()) {
+  }
 }
 
 void Host::Impl::OnDeactivate() {
   owner_.AnswerAll(absl::UnavailableError("the grain of the workflow was deactivated; ask again"));
+  owner_.AnswerCancellations(
+      absl::DeadlineExceededError("the grain of the workflow was deactivated before the "
+                                  "cancellation had reached a wait; ask again"));
   if (replay_ == nullptr) return;
+  if (state_->stage != Stage::kRunning || !own_->state_lost().ok()) return StopRun();
+  AwaitOpenSteps();
+  const OpenSteps::Left left = replay_->open_steps().TakeLeft();
   StopRun();
-  if (state_->stage != Stage::kRunning || !own_->state_lost().ok()) return;
+  bool is_recorded = left.doubt.has_value();
+  for (const auto& [position, note] : left.notes) is_recorded &= progress().Take(note).ok();
+  if (is_recorded) state_->doubt = *left.doubt;
   progress().Interrupt();
   state_.Save().IgnoreError();
 }
@@ -305,21 +376,11 @@ void Host::Await() {
   if (Resume().ok()) impl_->Answer();
 }
 
-Status Host::Cancel() {
-  Record& record = impl_->record();
-  if (record.stage == Stage::kUnstarted) return NotStarted();
-  if (record.cancellation == Cancellation::kDelivered) return {};
-  if (record.stage == Stage::kEnded) return absl::FailedPreconditionError("the workflow has ended");
-  record.cancellation = Cancellation::kRequested;
-  return impl_->Advance(/*has_changed=*/true);
-}
+void Host::Cancel() { impl_->Cancel(); }
 
 Status Host::Retry() {
-  if (impl_->record().stage == Stage::kUnstarted) return NotStarted();
-  if (impl_->record().stage == Stage::kEnded)
-    return absl::FailedPreconditionError("the workflow has ended; start one with another key");
-  impl_->progress().Retry();
-  return impl_->Advance(/*has_changed=*/true);
+  const Status retries = impl_->progress().Retry();
+  return retries.ok() ? impl_->Advance(/*has_changed=*/true) : retries;
 }
 
 StatusOr<WorkflowInfo> Host::Describe() { return workflow::Describe(impl_->record()); }

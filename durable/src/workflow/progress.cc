@@ -6,20 +6,22 @@
 #include <absl/strings/str_cat.h>
 
 #include "quern/channel/schedule/limits.h"
-#include "quern/runtime/internal/handler_access.h"
-#include "quern/runtime/internal/record_format.h"
-#include "quern/runtime/internal/utf8.h"
 #include "schedule/recurrence.h"
+#include "workflow/describe.h"
 
 namespace quern::workflow {
 namespace {
 
 constexpr Duration kStalledRunsEvery = std::chrono::minutes(1);
-constexpr size_t kErrorBytesMax = 1024;
+// No pause that the engine chooses for a workflow is this long.
+constexpr Duration kOwnPauseMax = kQueuedWaitMax + kClockStepMin;
+constexpr size_t kBytesPerOutcome = 12;  // in a chunk, beside its texts
+constexpr size_t kChunkBytes = 2048;
 constexpr size_t kBytesPerItem = 48;  // beside its texts
 
 size_t BytesOf(const Entry& entry) {
-  return kBytesPerItem + entry.name.size() + entry.type.size() + entry.outcome.bytes.size();
+  return kBytesPerItem + entry.name.size() + entry.type.size() + entry.outcome.bytes.size() +
+         entry.last_failure.size();
 }
 
 size_t BytesOf(const std::vector<Signal>& signals) {
@@ -32,6 +34,7 @@ size_t BytesOf(const std::vector<Signal>& signals) {
 size_t BytesOf(const Record& record) {
   size_t bytes = record.input.size() + BytesOf(record.signals);
   for (const auto& [position, entry] : record.entries) bytes += BytesOf(entry);
+  for (const auto& [position, all] : record.fan_outs) bytes += 2 * kBytesPerItem + all.name.size();
   return bytes;
 }
 
@@ -41,33 +44,32 @@ Status Full() {
                    " bytes: keep large values elsewhere, and call Flow::Restart() in a long loop"));
 }
 
-std::string ErrorText(const Outcome& outcome) {
-  return outcome.code == 0 ? "" : outcome.status().ToString();
-}
-
 bool Cancels(Cancellation cancellation, const Entry& wait) {
   return (cancellation == Cancellation::kRequested && wait.cancellable) ||
          (cancellation == Cancellation::kDeferred && wait.sort >= Sort::kSleep);
 }
 
-WorkflowPhase PhaseOf(const Record& record) {
-  if (!record.stall.empty()) return WorkflowPhase::kStalled;
-  if (record.stage == Stage::kRunning) return WorkflowPhase::kRunning;
-  if (record.stage == Stage::kWaiting) return WorkflowPhase::kWaiting;
-  if (record.result.code == 0) return WorkflowPhase::kSucceeded;
-  return record.cancellation == Cancellation::kDelivered ? WorkflowPhase::kCancelled
-                                                         : WorkflowPhase::kFailed;
+// Returns true if all calls before this position have their results.
+bool HaveEnded(const Record& record, uint32_t begun) {
+  size_t ended = 0;
+  for (const auto& [position, all] : record.fan_outs) ended += all.count_ended;
+  for (const auto& [position, entry] : record.entries) {
+    if (!entry.has_ended) return false;
+    ++ended;
+  }
+  return ended >= begun;
 }
 
 }  // namespace
 
-Outcome Outcome::Of(Bytes result) {
-  if (result.ok()) return {0, std::move(result->bytes), result->sign};
-  const std::string text(result.status().message());
-  return {result.status().raw_code(), std::string(internal::Utf8Prefix(text, kErrorBytesMax))};
+WallTime DueOf(const Entry& entry) {
+  return std::min(entry.due, entry.due_if_behind.value_or(entry.due));
 }
 
-Status Outcome::status() const { return {static_cast<absl::StatusCode>(code), bytes}; }
+bool AwaitsCancellation(const Record& record) {
+  return IsUnderWay(record) && (record.cancellation == Cancellation::kRequested ||
+                                record.cancellation == Cancellation::kDeferred);
+}
 
 bool IsUnderWay(const Record& record) {
   return record.stage == Stage::kWaiting || record.stage == Stage::kRunning;
@@ -78,40 +80,26 @@ std::optional<WallTime> NextAction(const Record& record) {
   if (record.due.has_value()) return record.due;
   WallTime first = WallTime::max();
   for (const auto& [position, entry] : record.entries) {
-    if (!entry.has_ended) first = std::min(first, entry.due);
+    if (!entry.has_ended) first = std::min(first, DueOf(entry));
   }
   return first == WallTime::max() ? std::nullopt : std::optional(first);
 }
 
-Status NotStarted() {
-  return absl::NotFoundError("no workflow with this key has been started, or it has expired");
+size_t ChunkBytesOf(const Outcome& outcome) {
+  return outcome.code == 0 && outcome.bytes.empty() ? 0 : kBytesPerOutcome + outcome.bytes.size();
 }
 
-StatusOr<WorkflowInfo> Describe(const Record& record) {
-  constexpr const char* kSorts[] = {"step", "transaction", "sleep", "signal"};
-  if (record.stage == Stage::kUnstarted) return NotStarted();
-  WorkflowInfo info{PhaseOf(record), record.version, record.started,
-                    record.stall + ErrorText(record.result)};
-  info.unread_signals = static_cast<uint32_t>(record.signals.size());
-  for (const auto& [position, entry] : record.entries) {
-    const bool has_due = !entry.has_ended && entry.due != WallTime::max();
-    info.steps.push_back({entry.name, kSorts[static_cast<size_t>(entry.sort) % std::size(kSorts)],
-                          entry.has_ended, entry.failures,
-                          has_due ? std::optional(entry.due) : std::nullopt,
-                          ErrorText(entry.outcome)});
-  }
-  return info;
+size_t RoomForChunks(const Record& record, bool keeps_rows) {
+  const size_t taken = record.chunk_bytes + (keeps_rows ? 0 : BytesOf(record));
+  const size_t limit = keeps_rows ? kWorkflowFanOutBytesMax : kWorkflowBytesMax;
+  return limit - std::min(limit, taken);
 }
 
-StatusOr<WorkflowInfo> DescribeStored(StateSnapshot snapshot, std::optional<Value>* result) {
-  const StatusOr<internal::RecordContent> content = internal::DecodeRecord(std::move(snapshot));
-  if (!content.ok()) return content.status();
-  if (!content->parts.contains(internal::kWorkflowPart)) return NotStarted();
-  const auto record = FromBytes<StatusOr<Record>>(Value{content->value.bytes});
-  if (!record.ok()) return record.status();
-  if (result != nullptr && record->stage == Stage::kEnded && record->result.code == 0)
-    *result = record->result.value();
-  return Describe(*record);
+Status NoRoomForChunks() {
+  return absl::OutOfRangeError(
+      absl::StrCat("the results of All() may take ", kWorkflowFanOutBytesMax,
+                   " bytes on SQLite and PostgreSQL, and ", kWorkflowBytesMax,
+                   " on other stores: return only a Status, and keep the values elsewhere"));
 }
 
 // ---- Progress
@@ -135,6 +123,8 @@ void Progress::Begin(Value input) {
   record_.input = std::move(input.bytes);
   record_.input_sign = input.sign;
   record_.entries.clear();
+  record_.fan_outs.clear();
+  ForgetChunks();
   if (record_.cancellation == Cancellation::kDelivered) record_.cancellation = Cancellation::kNone;
   Wait(std::nullopt);
 }
@@ -152,38 +142,109 @@ Status Progress::AddSignal(std::string_view type, Value signal) {
   return absl::OkStatus();
 }
 
-void Progress::Retry() {
-  if (record_.stage != Stage::kWaiting) return;
+Status Progress::Cancel() {
+  if (record_.stage == Stage::kUnstarted) return NotStarted();
+  if (record_.cancellation == Cancellation::kDelivered) return {};
+  if (record_.stage == Stage::kEnded) {
+    return absl::FailedPreconditionError("the workflow has ended, and no wait of it was cancelled");
+  }
+  record_.cancellation = Cancellation::kRequested;
+  const auto is_cancelled = [](const auto& at) {
+    return !at.second.has_ended && at.second.cancellable;
+  };
+  if (record_.stage == Stage::kWaiting && !record_.needs_retry &&
+      std::ranges::any_of(record_.entries, is_cancelled))
+    record_.due.reset();
+  return {};
+}
+
+Status Progress::Retry() {
+  if (record_.stage == Stage::kUnstarted) return NotStarted();
+  if (record_.stage == Stage::kEnded)
+    return absl::FailedPreconditionError("the workflow has ended; start one with another key");
+  if (record_.stage == Stage::kRunning)
+    return absl::FailedPreconditionError("the workflow is running at this moment");
+  bool has_failed = !record_.stall.empty() || record_.recoveries != 0;
+  for (auto& [position, entry] : record_.entries) {
+    if (entry.has_ended || entry.failures == 0) continue;
+    has_failed = true;
+    entry.due = WallTime();
+  }
+  if (!has_failed)
+    return absl::FailedPreconditionError("the workflow is not stalled, and has no failing step");
   record_.recoveries = 0;
   record_.needs_retry = false;
-  for (auto& [position, entry] : record_.entries) {
-    if (!entry.has_ended && entry.failures != 0) entry.due = WallTime();
-  }
   Wait(WallTime());
+  return {};
 }
 
 StatusOr<Noted> Progress::Take(const Note& note) {
   const auto known = record_.entries.find(note.position);
   if (known != record_.entries.end() && known->second.has_ended)
     return Noted{known->second.outcome};
-  if (BytesOf(record_) + BytesOf(note.entry) > kWorkflowBytesMax)
+  FanOut* const all = note.all_count == 0 ? nullptr : &FanOutOf(note);
+  if (all != nullptr && all->HasEnded(note.position)) return Noted();
+  if (all != nullptr && note.entry.has_ended) {
+    Fold(*all, note);
+  } else if (BytesOf(record_) + BytesOf(note.entry) > kWorkflowBytesMax) {
     return absl::OutOfRangeError(
         absl::StrCat("the step \"", note.entry.name, "\": ", Full().message()));
-  record_.entries[note.position] = note.entry;
-  const auto has_ended = [](const auto& at) { return at.second.has_ended; };
-  if (record_.cancellation == Cancellation::kRequested && record_.entries.size() >= note.begun &&
-      std::ranges::all_of(record_.entries, has_ended))
-    record_.cancellation = Cancellation::kDeferred;
+  } else {
+    record_.entries[note.position] = note.entry;
+  }
+  if (HaveEnded(record_, note.begun)) {
+    if (record_.cancellation == Cancellation::kRequested)
+      record_.cancellation = Cancellation::kDeferred;
+    record_.doubt.since = now_;
+  }
   record_.recoveries = 0;
   record_.stall.clear();
   return Noted();
 }
 
+// The map is never empty beside a FanOut. So a version that knows neither refuses the record, and drops nothing.
+FanOut& Progress::FanOutOf(const Note& note) {
+  if (chunks_.empty()) chunks_.Set(0, {});
+  const auto [all, is_new] = record_.fan_outs.try_emplace(note.begun - note.all_count);
+  if (is_new) {
+    all->second = {.name = note.all_name,
+                   .type = note.entry.type,
+                   .count = note.all_count,
+                   .began = note.entry.began};
+  }
+  return all->second;
+}
+
+void Progress::Fold(FanOut& all, const Note& note) {
+  const Outcome& outcome = note.entry.outcome;
+  record_.entries.erase(note.position);
+  all.NoteEnded(note.position, /*has_failed=*/outcome.code != 0);
+  all.changed = now_;
+  const size_t bytes = ChunkBytesOf(outcome);
+  if (bytes == 0) return;
+  const auto number = static_cast<uint32_t>(record_.chunk_bytes / kChunkBytes);
+  Chunk chunk = chunks_.contains(number) ? *chunks_.Find(number) : Chunk();
+  chunk.positions.push_back(note.position);
+  chunk.outcomes.push_back(outcome);
+  chunks_.Set(number, std::move(chunk));
+  record_.chunk_bytes += bytes;
+}
+
+void Progress::ForgetChunks() {
+  chunks_.Clear();
+  record_.chunk_bytes = 0;
+}
+
 void Progress::Take(const End& end) {
   record_.recoveries = 0;
+  record_.doubt = end.doubt;
+  if (end.cause == End::kYields) return Interrupt();
   record_.stall.clear();
-  if (end.cause == End::kStalls)
+  if (end.cause == End::kQueues) return QueueFor(Duration::zero());
+  if (end.cause == End::kStalls) {
+    for (const auto& [position, entry] : end.wait) record_.entries[position] = entry;
     return Stall(end.outcome.bytes, absl::IsOutOfRange(end.outcome.status()));
+  }
   const size_t bytes = end.wait.empty() ? end.outcome.bytes.size() : BytesOf(record_);
   if (bytes > kWorkflowBytesMax) return Stall(std::string(Full().message()), /*needs_retry=*/true);
   if (end.cause == End::kRestarts) return Begin(end.outcome.value());
@@ -192,18 +253,25 @@ void Progress::Take(const End& end) {
   Wait(std::nullopt);
 }
 
-// The steps of a failure stay for the operator, without their values.
+void Progress::QueueFor(Duration wait) {
+  record_.is_queued = true;
+  Wait(schedule::WallTimeAfter(now_, std::min(wait, kQueuedWaitMax)));
+}
+
+// The steps and the unread signals stay for the operator, without their values.
 void Progress::Finish(Outcome result) {
   record_.stage = Stage::kEnded;
+  record_.ended = now_;
   record_.due = schedule::WallTimeAfter(now_, program_.keep_result);
   record_.result = std::move(result);
   record_.input.clear();
   record_.input_sign.reset();
-  record_.signals.clear();
-  if (record_.result.code == 0) record_.entries.clear();
+  ForgetChunks();
+  for (Signal& signal : record_.signals) signal = {.type = signal.type, .arrived = signal.arrived};
   for (auto& [position, entry] : record_.entries) {
     if (entry.outcome.code == 0) entry.outcome = {};
   }
+  if (BytesOf(record_) + record_.result.bytes.size() > kWorkflowBytesMax) record_.entries.clear();
 }
 
 // The random pause separates a workflow that kills its process from those that have only run beside it.
@@ -230,8 +298,33 @@ void Progress::Stall(std::string why, bool needs_retry) {
   Wait(schedule::WallTimeAfter(now_, kStalledRunsEvery));
 }
 
-bool Progress::BeginRun() {
-  if (record_.stage != Stage::kWaiting || record_.needs_retry || record_.due > now_) return false;
+// The stored due time stays, because this clock may be the wrong one. A wait then still takes its whole length.
+bool Progress::NoteClock() {
+  if (!IsUnderWay(record_)) return false;
+  const WallTime horizon = schedule::WallTimeAfter(now_, kClockStepMin);
+  bool has_changed = false;
+  const auto set = [&](auto& time, auto to) { has_changed |= std::exchange(time, to) != to; };
+  if (record_.due > schedule::WallTimeAfter(now_, kOwnPauseMax)) set(record_.due, now_);
+  for (Signal& signal : record_.signals) {
+    if (signal.arrived > horizon) set(signal.arrived, now_);
+  }
+  for (auto& [position, entry] : record_.entries) {
+    if (entry.has_ended || entry.due == WallTime::max()) continue;
+    if (entry.changed <= horizon || entry.due < entry.changed) {
+      set(entry.due_if_behind, std::optional<WallTime>());
+    } else if (const Duration length = entry.due - entry.changed;
+               entry.due_if_behind.value_or(WallTime::max()) >
+               schedule::WallTimeAfter(horizon, length)) {
+      set(entry.due_if_behind, schedule::WallTimeAfter(now_, length));
+    } else if (*entry.due_if_behind <= now_) {
+      set(entry.due, now_);
+    }
+  }
+  return has_changed;
+}
+
+std::optional<Doubt> Progress::BeginRun() {
+  if (record_.stage != Stage::kWaiting || record_.needs_retry || record_.due > now_) return {};
   bool waits = false;
   bool cancels = false;
   bool continues = record_.due.has_value();
@@ -239,21 +332,27 @@ bool Progress::BeginRun() {
     if (entry.has_ended) continue;
     waits = true;
     cancels |= Cancels(record_.cancellation, entry);
-    continues |= Resolve(entry);
+    continues |= Resolve(position, entry);
   }
-  if (waits && !continues) return false;
+  if (waits && !continues) return {};
   if (cancels) record_.cancellation = Cancellation::kDelivered;
   record_.stage = Stage::kRunning;
+  record_.is_queued = false;
   record_.due = schedule::WallTimeAfter(now_, kOutboxWakeEvery);
-  return true;
+  const Doubt before = record_.doubt;
+  record_.doubt.Add({.since = now_, .may_have_committed = true});
+  return before;
 }
 
-bool Progress::Resolve(Entry& entry) {
+bool Progress::Resolve(uint32_t position, Entry& entry) {
   const auto signal = std::ranges::find_if(record_.signals, [&](const Signal& one) {
     return entry.sort == Sort::kSignal && one.type == entry.type && one.arrived <= entry.due;
   });
   if (Cancels(record_.cancellation, entry)) {
+    entry.last_failure = entry.outcome.code == 0 ? "" : entry.outcome.bytes;
     entry.outcome = Outcome::Of(absl::CancelledError("the workflow was cancelled"));
+    for (auto& [first, all] : record_.fan_outs)
+      all.is_cancelled |= first <= position && position < first + all.count;
   } else if (signal != record_.signals.end()) {
     entry.outcome = {0, std::move(signal->bytes), signal->sign};
     record_.signals.erase(signal);
@@ -264,6 +363,7 @@ bool Progress::Resolve(Entry& entry) {
         Outcome::Of(absl::DeadlineExceededError("no " + entry.type + " has arrived in time"));
   }
   entry.has_ended = true;
+  entry.changed = now_;
   return true;
 }
 

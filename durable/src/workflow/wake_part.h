@@ -19,6 +19,7 @@ class WakePart final : public internal::RecordPart {
 
   // Returns true if the grain is woken every few seconds, because no due time in its store is read.
   bool ticks() const { return has_entry_ || !keeps_rows(); }
+  using RecordPart::keeps_rows;
 
  private:
   Status Load() override;

@@ -3,8 +3,6 @@
 #ifndef QUERN_SAMPLES_GUIDE_TEAHOUSE_REFUND_STEPS_H_
 #define QUERN_SAMPLES_GUIDE_TEAHOUSE_REFUND_STEPS_H_
 
-#include <quern/runtime/call_headers.h>
-#include <quern/runtime/header_scope.h>
 #include <quern/workflow.h>
 
 #include <chrono>
@@ -30,8 +28,7 @@ struct RefundApi : quern::WorkflowApi<Outcome(Complain), Decide> {
 
 // begin: refund-step
 inline quern::StatusOr<Receipt> DisputeOrder(quern::Flow& flow) {
-  return flow.Step("dispute", [&](const quern::Attempt& attempt) {
-    const quern::HeaderScope key({{quern::kIdempotencyKeyHeader, attempt.key}});
+  return flow.Step("dispute", [&](const quern::Attempt&) {
     return flow.Grain<OrderApi>(flow.key()).Ask(Dispute{});
   });
 }

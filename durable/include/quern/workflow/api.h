@@ -21,11 +21,22 @@ inline constexpr size_t kWorkflowBytesMax = 512 << 10;
 // A workflow stalls once its process has died so often without a recorded step between.
 inline constexpr uint32_t kWorkflowRecoveriesMax = 10;
 inline constexpr size_t kWorkflowStepsAtOnceMax = 64;
+inline constexpr size_t kWorkflowFanOutMax = 1'000'000;  // the steps of one All()
+// The results of all larger All() of one workflow, on a store with rows. On any other they count as above.
+inline constexpr size_t kWorkflowFanOutBytesMax = 64 << 20;
+// The steps that run on one node. Those of one kind and name get at most half, and further ones queue.
+inline constexpr size_t kWorkflowOpenStepsPerWorker = 3072;
+inline constexpr size_t kWorkflowOpenStepsMax = 12'288;
+// A workflow is reported as failing once a step has failed so often.
+inline constexpr uint32_t kWorkflowFailuresReported = 5;
+// A step stalls after so many failures if its provider answers 409 to a key that an earlier attempt has sent.
+inline constexpr uint32_t kWorkflowConflictsMax = 12;
 
 namespace metric_names {
 inline constexpr std::string_view kWorkflowsStalled =
     "quern_workflows_stalled";  // from the first stall on
-}
+inline constexpr std::string_view kWorkflowsFailing = "quern_workflows_failing";  // by kind
+}  // namespace metric_names
 
 // Waits for the end of the workflow, and returns what Run() has returned. After a timeout or UNAVAILABLE, ask
 // again; if Run() has returned such a transient code, that arrives as FAILED_PRECONDITION.
@@ -33,10 +44,13 @@ inline constexpr std::string_view kWorkflowsStalled =
 struct AwaitResult {};
 
 // Makes one wait of the workflow return CANCELLED: the retries of its present step, or else its present or
-// next sleep or signal. Later steps run as usual, so they can compensate. From then on this message has no effect.
+// next sleep or signal. Later steps run as usual, so they can compensate. The answer is OK once that has happened,
+// so it waits for a step that runs or is not cancellable. The request stays stored after a timeout; ask again.
+//   FAILED_PRECONDITION  The workflow has ended, and no wait of it was cancelled.
 struct CancelWorkflow {};
 
 // Runs a stalled workflow, or the next attempt of its failing steps, now.
+//   FAILED_PRECONDITION  The workflow has neither, or is running at this moment.
 struct RetryWorkflow {};
 
 struct DescribeWorkflow {};
@@ -60,6 +74,7 @@ struct StepInfo {
   std::optional<WallTime> began = {};
   std::optional<WallTime> ended = {};
   std::string last_failure = {};  // of a step that has succeeded in a later attempt
+  bool cancellable = true;
   // Of "steps": their number, those that have ended, and those of them that have failed.
   uint32_t count = 0;
   uint32_t count_ended = 0;
@@ -70,7 +85,7 @@ struct WorkflowInfo {
   WorkflowPhase phase = WorkflowPhase::kRunning;
   uint32_t version = 0;
   WallTime started = {};
-  std::string error = {};            // why it has stalled or failed
+  std::string error = {};  // why it has stalled or failed
   std::vector<StepInfo> steps = {};
   uint32_t unread_signals = 0;  // also after its end
   std::optional<WallTime> ended = {};

@@ -36,19 +36,20 @@ struct Attempt {
 
 // A step is tried again after UNAVAILABLE, DEADLINE_EXCEEDED and RESOURCE_EXHAUSTED. So it is if its value has a
 // ToStatus() with such a code, as a FetchResponse does. The pause is at least RetryAfterOf() the error.
-// DATA_LOSS, and the error of a grain that cannot read its state or the request, stall the workflow.
+// DATA_LOSS stalls the workflow, and so does an error of Quern's own that a release or a repair can end.
 struct StepPolicy {
   int attempts_max = 0;  // then the last error is the result; 0: no limit
   Duration first_pause = std::chrono::seconds(1);
   Duration pause_max = std::chrono::minutes(5);  // of the exponential backoff
   bool cancellable = true;  // CancelWorkflow ends its retries; a compensation should say false
+  // Each attempt runs its calls of grains again, instead of getting their first replies. They must be idempotent.
+  bool repeats_calls = false;
 };
 
 namespace workflow {
 
 class Replay;
 
-bool IsTransient(const Status& status);
 // Returns an error that stalls the workflow if a step or Run() returns it.
 Status Unstorable(const Status& why);
 
@@ -98,27 +99,28 @@ class Flow {
     return system().Grain<Api>(grain_key);
   }
 
-  // Runs `function(const Attempt&)` at least once, until it has a result, and records that. It returns a value
-  // with a Codec, a Status or a StatusOr; Step() returns one of the latter two. An exception stalls the workflow.
+  // Runs `function(const Attempt&)` at least once, until it has a result, and records that. Its calls of grains with
+  // a State take effect once. It returns a value with a Codec, a Status or a StatusOr; Step() returns one of the
+  // latter two. An exception stalls the workflow.
   template <typename F>
   auto Step(std::string_view name, F&& function, const StepPolicy& policy = {}) {
     using Result = ResultOf<F, const Attempt&>;
-    const auto run = [&](size_t, const Attempt& attempt) {
-      return Judge<Result>(function(attempt));
+    const auto run = [&](size_t, const Attempt& attempt, Status& verdict) {
+      return Encode<Result>(function(attempt), verdict);
     };
-    return Read<Result>(name,
-                        RunSteps({name, FormOf<Result>(), policy}, std::nullopt, run).front());
+    return Read<Result>(name, RunStep({name, FormOf<Result>(), policy}, run));
   }
 
   // Runs `function(index, const Attempt&)` as `count` steps in parallel, and returns all their results.
   template <typename F>
   auto All(std::string_view name, size_t count, F&& function, const StepPolicy& policy = {}) {
     using Result = ResultOf<F, size_t, const Attempt&>;
-    const auto run = [&](size_t index, const Attempt& attempt) {
-      return Judge<Result>(function(index, attempt));
+    const auto run = [&](size_t index, const Attempt& attempt, Status& verdict) {
+      return Encode<Result>(function(index, attempt), verdict);
     };
     std::vector<Result> results;
-    for (const workflow::Bytes& bytes : RunSteps({name, FormOf<Result>(), policy}, count, run))
+    const Call call{name, FormOf<Result>(), policy};
+    for (const workflow::Bytes& bytes : RunSteps(call, count, SmallestBytes<Result>(), run))
       results.push_back(Read<Result>(name, bytes));
     return results;
   }
@@ -163,7 +165,7 @@ class Flow {
   template <typename F, typename... Args>
   using ResultOf =
       typename internal::ResultOr<std::decay_t<std::invoke_result_t<F&, Args...>>>::Type;
-  using Work = std::function<workflow::Bytes(size_t index, const Attempt&)>;
+  using Work = std::function<workflow::Bytes(size_t index, const Attempt&, Status& verdict)>;
   struct Call {
     std::string_view name;
     char form;
@@ -182,9 +184,19 @@ class Flow {
     }
   }
   template <typename Result>
-  static workflow::Bytes Judge(const Result& result) {
+  static size_t SmallestBytes() {
+    if constexpr (std::is_same_v<Result, Status>) {
+      return 0;
+    } else {
+      return workflow::ValueToBytes(typename Result::value_type{})
+          .value_or(workflow::Value())
+          .bytes.size();
+    }
+  }
+  template <typename Result>
+  static workflow::Bytes Encode(const Result& result, Status& verdict) {
     if constexpr (requires { result->ToStatus(); }) {
-      if (result.ok() && workflow::IsTransient(result->ToStatus())) return result->ToStatus();
+      if (result.ok()) verdict = result->ToStatus();
     }
     return workflow::ToBytes(result);
   }
@@ -195,8 +207,8 @@ class Flow {
     return result;
   }
 
-  // `count` is absent for a single step.
-  std::vector<workflow::Bytes> RunSteps(const Call& call, std::optional<size_t> count,
+  workflow::Bytes RunStep(const Call& call, const Work& work);
+  std::vector<workflow::Bytes> RunSteps(const Call& call, size_t count, size_t bytes_min,
                                         const Work& work);
   workflow::Bytes RunTransaction(const Call& call, std::vector<Participant> grains,
                                  const std::function<workflow::Bytes(Transaction&)>& work);

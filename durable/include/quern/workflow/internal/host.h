@@ -43,6 +43,7 @@ class Host {
    public:
     virtual void ResumeAfter(Duration delay) = 0;
     virtual void AnswerAll(const Bytes& result) = 0;
+    virtual void AnswerCancellations(const Status& result) = 0;
 
    protected:
     ~Owner() = default;
@@ -55,7 +56,7 @@ class Host {
   Status Start(Bytes input, uint64_t digest);
   Status AddSignal(std::string_view type, Bytes bytes);
   void Await();
-  Status Cancel();
+  void Cancel();
   Status Retry();
   StatusOr<WorkflowInfo> Describe();
   StatusOr<Noted> On(const Note& note);
@@ -115,7 +116,11 @@ class HostGrain final : public Grain<HostApi<Public>>, private Host::Owner {
     waiting_.push_back(std::move(reply));
     host_.Await();
   }
-  Status On(const CancelWorkflow&) { return host_.Cancel(); }
+  void On(const CancelWorkflow&, Deferred<void> reply) {
+    std::erase_if(cancelling_, [](const Deferred<void>& one) { return !one.wanted(); });
+    cancelling_.push_back(std::move(reply));
+    host_.Cancel();
+  }
   Status On(const RetryWorkflow&) { return host_.Retry(); }
   StatusOr<WorkflowInfo> On(const DescribeWorkflow&) { return host_.Describe(); }
   StatusOr<Noted> On(const Note& note) { return host_.On(note); }
@@ -131,8 +136,12 @@ class HostGrain final : public Grain<HostApi<Public>>, private Host::Owner {
       if (reply.wanted()) reply.Answer(FromBytes<internal::ReplySlot<Result>>(result));
     }
   }
+  void AnswerCancellations(const Status& result) override {
+    for (Deferred<void>& reply : std::exchange(cancelling_, {})) reply.Answer(result);
+  }
 
   std::vector<Deferred<Result>> waiting_;
+  std::vector<Deferred<void>> cancelling_;
   Host host_;
 };
 

@@ -21,10 +21,20 @@ struct Outcome {
   static Outcome Of(Bytes result);
   Status status() const;
   Value value() const { return {bytes, sign}; }
+  Bytes result() const { return code == 0 ? Bytes(value()) : status(); }
 
   int32_t code = 0;        // an absl::StatusCode
   std::string bytes = {};  // the value, or the text of the error
   internal::Sign sign = {};
+  std::string provider = {};  // the payload kProviderPayload of the error
+};
+
+// A Doubt says what attempts without a recorded result may have done.
+struct Doubt {
+  void Add(const Doubt& other);
+
+  std::optional<WallTime> since = {};  // unset if they have had no effect
+  bool may_have_committed = false;     // a transaction other than that of Flow::Transact()
 };
 
 enum class Sort : uint8_t { kStep, kTransaction, kSleep, kSignal };
@@ -38,6 +48,36 @@ struct Entry {
   uint32_t failures = 0;
   WallTime due = {};
   bool cancellable = true;
+  WallTime began = {};
+  WallTime changed = {};  // when it got its due time, or ended
+  std::string last_failure = {};
+  Doubt doubt = {};
+  // The due time by a clock that has been set back to before `changed`. It counts only for such a clock.
+  std::optional<WallTime> due_if_behind = {};
+};
+
+// The ended steps of a large All(), which have no entries.
+struct FanOut {
+  bool HasEnded(uint32_t position) const;
+  void NoteEnded(uint32_t position, bool has_failed);
+
+  std::string name = {};
+  std::string type = {};
+  uint32_t count = 0;
+  std::map<uint32_t, uint32_t> ended =
+      {};  // ranges of positions: the first, and the one behind the last
+  uint32_t count_ended = 0;
+  uint32_t count_failed = 0;
+  bool is_cancelled = false;  // so are the steps that had not begun
+  WallTime began = {};
+  WallTime changed = {};
+};
+
+// A Chunk has outcomes of such steps, in the order of their ends, without those that are OK and empty. The chunks lie in
+// a StoredMap, so that a save costs only what it adds.
+struct Chunk {
+  std::vector<uint32_t> positions = {};
+  std::vector<Outcome> outcomes = {};
 };
 
 struct Signal {
@@ -69,6 +109,12 @@ struct Record {
   Outcome result = {};
   std::optional<WallTime> scheduled = {};  // a schedule wakes the grain at this time
   internal::Sign input_sign = {};
+  std::optional<WallTime> ended = {};
+  Doubt doubt =
+      {};  // about the first call that has not ended; a running workflow assumes the worst
+  bool is_queued = false;
+  std::map<uint32_t, FanOut> fan_outs = {};  // by their first position
+  uint64_t chunk_bytes = 0;
 };
 
 // Records an attempt. The reply is the result that the position had before, if any.
@@ -78,6 +124,9 @@ struct Note {
   uint32_t position = 0;
   Entry entry = {};
   uint32_t begun = 0;  // the number of calls so far; parallel steps may have no entry yet
+  // The name and size of the large All() of this step, which ends at `begun`; 0 for any other step.
+  std::string all_name = {};
+  uint32_t all_count = 0;
 };
 struct Noted {
   std::optional<Outcome> earlier = {};
@@ -85,12 +134,16 @@ struct Noted {
 
 // Ends a run of the code.
 struct End {
-  enum Cause : uint8_t { kWaits, kReturned, kStalls, kRestarts };
+  // kYields: it can continue at once, but not here. kQueues: its next step has found no place.
+  enum Cause : uint8_t { kWaits, kReturned, kStalls, kRestarts, kYields, kQueues };
 
   uint64_t run = 0;
   Cause cause = kWaits;
-  Outcome outcome = {};                 // the result, the stall or the next input
-  std::map<uint32_t, Entry> wait = {};  // a sleep or signal that has no entry yet
+  Outcome outcome =
+      {};  // the result, the stall, the next input, or the name of the step that queues
+  // A sleep or signal that has no entry yet, or the step that has stalled.
+  std::map<uint32_t, Entry> wait = {};
+  Doubt doubt = {};
 };
 
 struct Resume {};

@@ -1,0 +1,18 @@
+// Describes the record of a workflow to programs and operators. Pure functions.
+
+#ifndef QUERN_DURABLE_SRC_WORKFLOW_DESCRIBE_H_
+#define QUERN_DURABLE_SRC_WORKFLOW_DESCRIBE_H_
+
+#include "quern/workflow/internal/record.h"
+
+namespace quern::workflow {
+
+Status NotStarted();
+StatusOr<WorkflowInfo> Describe(const Record& record);
+
+// Returns true if a step has failed kWorkflowFailuresReported times, and is still being retried.
+bool KeepsFailing(const Record& record);
+
+}  // namespace quern::workflow
+
+#endif  // QUERN_DURABLE_SRC_WORKFLOW_DESCRIBE_H_
