@@ -134,7 +134,8 @@ void AccountRoute::Host(const Process& process, Kinds& kinds) {
   const Site site = SiteOf(process);
   const Feature feature = stream().feature;
   GrainOptions options = site.OptionsOfGrains("account");
-  if (IsOneOf(feature, {Feature::kKeyed, Feature::kWorkflow})) {
+  // Without either, a crash between a save and its reply stalls the workflow that has called.
+  if (feature == Feature::kKeyed || (feature == Feature::kWorkflow && stream().save_soon == 0)) {
     options.keep_replies = std::chrono::hours(1);
   }
   options.transactional = IsOneOf(feature, {Feature::kTransaction, Feature::kWorkflow});

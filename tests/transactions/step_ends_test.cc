@@ -37,6 +37,29 @@ TEST_P(StepEndsTest, AStopRecordsTheOpenStepAndBeginsNoOther) {
   EXPECT_EQ(ran_, "abc");
 }
 
+TEST_P(StepEndsTest, AStartAndASignalDuringAStopHaveTheirEffects) {
+  Start(Letters("?a"));
+  lines_ = [this, rest = lines_](int round, Flow& flow) -> Text {
+    const auto call_others = [&](const Attempt&) {
+      Status done = SleepFor(1s);
+      done.Update(flow.Grain<ScriptApi>("w").Ask(Vote{}));
+      done.Update(flow.Grain<ScriptApi>("new").Ask(Begin{2}));
+      return done;
+    };
+    if (round == 1) return flow.Step("call", call_others).ToString();
+    return round == 2 ? Step(flow, "b") : rest(round, flow);
+  };
+  ASSERT_THAT(cluster_->system(0).Grain<ScriptApi>("caller").Ask(Begin{1}), IsOk());
+  cluster_->RunFor(100ms);
+
+  EXPECT_THAT(cluster_->Stop(0), IsOk());
+  EXPECT_EQ(ran_, "");
+  Restart();
+  cluster_->RunFor(1min);
+
+  EXPECT_THAT(ran_, ::testing::UnorderedElementsAre('a', 'b'));
+}
+
 TEST_P(StepEndsTest, ADrainMovesAWorkflowBetweenItsSteps) {
   Open({}, /*nodes=*/2);
   Start(Slow("abc", 2s));

@@ -7,6 +7,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "quern/runtime/fiber_group.h"
+#include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/helper_actor.h"
@@ -124,7 +125,7 @@ class Host::Impl {
         state_(grain),
         chunks_(grain, "chunks"),
         wake_(grain, *state_, [this] { return OnWake(); }) {}
-  ~Impl() { StopRun(); }
+  ~Impl();
 
   Record& record() { return *state_; }
   Progress progress() {
@@ -163,9 +164,19 @@ class Host::Impl {
   Ref<Runner::Api> runner_;
   std::shared_ptr<void> active_;
   Time timer_ = Time::min();
+  // It has put off a run. A mere wake-up does not set this, so a grain that keeps ending causes no loop.
+  bool calls_successor_ = false;
   std::optional<schedule::GaugeShare> stalled_;
   std::optional<schedule::GaugeShare> failing_;
 };
+
+// The wake-up would come only after seconds.
+Host::Impl::~Impl() {
+  StopRun();
+  if (!calls_successor_ || !own_->state_lost().ok() || internal::IsStopping(own_->system())) return;
+  const HeaderScope no_headers{Headers()};
+  Self().Tell(workflow::Resume{});
+}
 
 Status Host::Impl::CheckHome() const {
   if (own_->epoch().home_term == 0 ||
@@ -185,7 +196,12 @@ Status Host::Impl::Advance(bool has_changed) {
   if (state_->is_queued && own_->system().Service<StepPlaces>().HasReservation(own_->id()))
     progress().Interrupt();
   const bool awaited_cancellation = AwaitsCancellation(*state_);
-  const std::optional<Doubt> runs = IsClosing() ? std::nullopt : progress().BeginRun();
+  std::optional<Doubt> runs = progress().BeginRun();
+  if (runs && IsClosing()) {  // the next activation runs the code
+    calls_successor_ |= std::exchange(has_changed, true);
+    state_->doubt = *std::exchange(runs, std::nullopt);
+    progress().Interrupt();
+  }
   const auto outdated = state_->scheduled != NextAction(*state_)
                             ? std::exchange(state_->scheduled, std::nullopt)
                             : std::nullopt;
@@ -349,7 +365,7 @@ void Host::Impl::OnDeactivate() {
   for (const auto& [position, note] : left.notes) is_recorded &= progress().Take(note).ok();
   if (is_recorded) state_->doubt = *left.doubt;
   progress().Interrupt();
-  state_.Save().IgnoreError();
+  calls_successor_ = state_.Save().ok();
 }
 
 // ---- Host

@@ -26,7 +26,7 @@ bool StepPlaces::HasRoom(const Kind& kind) const {
   return kind.open < kKindSharePerFreePlace * free_;
 }
 
-void StepPlaces::Occupy(Kind& kind, Line& line) {
+void StepPlaces::Occupy(Kind& kind, StepLine& line) {
   --free_;
   ++kind.open;
   ++line.open;
@@ -48,7 +48,7 @@ bool StepPlaces::Take(const GrainId& workflow, std::string_view step) {
   }
   Kind& kind = kinds_[workflow.kind];
   if (!HasRoom(kind)) return false;
-  Line& line = kind.lines[std::string(step)];
+  StepLine& line = kind.lines[std::string(step)];
   if (line.open >= free_ || !line.waiting.empty()) return false;
   Occupy(kind, line);
   return true;
@@ -96,9 +96,9 @@ void StepPlaces::CallWaiting() {
   absl::ReleasableMutexLock lock(&mutex_);
   for (auto& [name, kind] : kinds_) {
     for (size_t passed = 0; passed < kind.turns.size() && HasRoom(kind);) {
-      const Lines::iterator turn = kind.turns.front();
+      const StepLines::iterator turn = kind.turns.front();
       kind.turns.pop_front();
-      Line& line = turn->second;
+      StepLine& line = turn->second;
       passed = line.open < free_ ? 0 : passed + 1;
       if (passed == 0) {
         Occupy(kind, line);

@@ -42,15 +42,15 @@ class StepPlaces final : public SystemService {
   bool HasReservation(const GrainId& workflow);
 
  private:
-  struct Line {
+  struct StepLine {
     size_t open = 0;
     std::deque<std::string> waiting;  // keys
   };
-  using Lines = std::map<std::string, Line, std::less<>>;
+  using StepLines = std::map<std::string, StepLine, std::less<>>;
   struct Kind {
     size_t open = 0;
-    Lines lines;
-    std::deque<Lines::iterator> turns;  // the lines in which workflows wait
+    StepLines lines;
+    std::deque<StepLines::iterator> turns;  // the lines in which workflows wait
   };
   struct Reservation {
     std::string step;
@@ -58,7 +58,7 @@ class StepPlaces final : public SystemService {
   };
 
   bool HasRoom(const Kind& kind) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void Occupy(Kind& kind, Line& line) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Occupy(Kind& kind, StepLine& line) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Vacate(const std::string& kind, std::string_view step) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Reserves the free places for waiting workflows, and resumes those.
   void CallWaiting() ABSL_LOCKS_EXCLUDED(mutex_);

@@ -19,7 +19,7 @@
 
 namespace quern::internal {
 
-// What a set or map does with equal keys. Protobuf lets the last one count. But in a value with a layout, which Quern has
+// Says what a set or map does with equal keys. Protobuf lets the last one count. But in a value with a layout, which Quern has
 // written, they show that the type has changed, and that the next save would lose an element.
 enum class EqualKeys : uint8_t { kLastCounts, kRefused };
 

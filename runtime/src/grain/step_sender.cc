@@ -5,7 +5,6 @@
 #include <utility>
 
 #include <absl/cleanup/cleanup.h>
-#include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
 
 #include "base/describe_exception.h"
@@ -129,14 +128,11 @@ void StepSender::NoteRequestWithKey() {
 }
 
 StepReport StepSender::Report(const Status& result) {
-  const auto is_passed_on = [&](const Status& error) {
-    return error.code() == result.code() && absl::StrContains(result.message(), error.message());
-  };
   const absl::MutexLock lock(&mutex_);
   return {.may_have_acted = effects_ != 0 || has_other_work_ || has_committed_,
           .may_have_committed = has_committed_,
           .has_sent_key = has_sent_key_,
-          .is_own_error = std::ranges::any_of(own_errors_, is_passed_on)};
+          .is_own_error = std::ranges::contains(own_errors_, result)};
 }
 
 bool StepSender::may_have_met_failure() {

@@ -24,7 +24,7 @@ inline constexpr size_t kWorkflowStepsAtOnceMax = 64;
 inline constexpr size_t kWorkflowFanOutMax = 1'000'000;  // the steps of one All()
 // The results of all larger All() of one workflow, on a store with rows. On any other they count as above.
 inline constexpr size_t kWorkflowFanOutBytesMax = 64 << 20;
-// The steps that run on one node. Those of one kind and name get at most half, and further ones queue.
+// These bound the open steps of a node. The steps of one kind and name get at most half, and further ones queue.
 inline constexpr size_t kWorkflowOpenStepsPerWorker = 3072;
 inline constexpr size_t kWorkflowOpenStepsMax = 12'288;
 // A workflow is reported as failing once a step has failed so often.
@@ -75,7 +75,7 @@ struct StepInfo {
   std::optional<WallTime> ended = {};
   std::string last_failure = {};  // of a step that has succeeded in a later attempt
   bool cancellable = true;
-  // Of "steps": their number, those that have ended, and those of them that have failed.
+  // The sort "steps" has their number, those that have ended, and those of them that have failed.
   uint32_t count = 0;
   uint32_t count_ended = 0;
   uint32_t count_failed = 0;
