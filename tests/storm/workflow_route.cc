@@ -69,7 +69,7 @@ class Order : public Workflow<OrderApi> {
       return charged;
     const auto book = [&](const Attempt& attempt) {
       std::optional<HeaderScope> key;
-      if (job.id % 4 == 1)
+      if (job.id % 4 == 1 && !grain_works)
         key.emplace(std::initializer_list<Header>{{kIdempotencyKeyHeader, attempt.key}});
       const Status booked = FindAccount(flow.system(), site_, piece.key)
                                 .Ask(Job{job.id, !grain_works}, FromMillis(piece.timeout));

@@ -223,6 +223,8 @@ Status Host::Impl::Advance(bool has_changed) {
 // The gate holds the tell, so the run begins only when the record says so. After a failure the wake-up recovers it.
 void Host::Impl::StartRun(const Doubt& doubt) {
   StopRun();
+  if (auto& has_steps = own_->system().Service<internal::StopOfSteps>().has_steps; !has_steps)
+    has_steps = true;
   Replay::Start start{.doubt = doubt,
                       .room_for_chunks = RoomForChunks(*state_, wake_.keeps_rows())};
   for (const auto& [number, chunk] : chunks_) {

@@ -85,8 +85,11 @@ void AcceptedWork::Finish(Duration budget) {
   auto& moves = system_.Service<topic::SubscriptionMoves>();
   dropped_in_moves_before_ = moves.dropped();
   system_.Service<SystemChannels>().FinishFeeds();
-  system_.Service<StopOfSteps>().has_begun = true;
   began_ = options_.clock.Now();
+  // Workflows cannot move before the leave, so they run for as long as other work keeps the node.
+  StopOfSteps& steps = system_.Service<StopOfSteps>();
+  if (steps.has_steps) Settle(deadline - std::min(options_.handler_timeout, budget / 2));
+  steps.has_begun = true;
   Settle(deadline);
   AwaitOutboxes(std::min(deadline, options_.clock.Now() + kStopOutboxWaitMax));
   NoteLeft(Place::kActor);

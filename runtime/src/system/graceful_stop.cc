@@ -34,7 +34,7 @@ constexpr Duration kFlushLookEvery = std::chrono::milliseconds(10);
 // stepped.
 class MailboxFlush {
  public:
-  explicit MailboxFlush(SystemCore& core) : core_(core) {}
+  explicit MailboxFlush(System& system) : system_(system), core_(*system.core()) {}
 
   // Returns the number of messages that are left behind running handlers.
   uint64_t Run(Duration budget) {
@@ -56,7 +56,7 @@ class MailboxFlush {
 
   std::vector<UnfinishedWork> Look() const {
     std::vector<UnfinishedWork> work;
-    AddBusyMailboxes(core_, work);
+    AddBusyMailboxes(system_, work);
     std::erase_if(work, [](const UnfinishedWork& mailbox) { return mailbox.open == 0; });
     return work;
   }
@@ -76,6 +76,7 @@ class MailboxFlush {
     return true;
   }
 
+  System& system_;
   SystemCore& core_;
   const bool is_stepped_ = StepDriver::OfThread() != nullptr;
   Time deadline_{};
@@ -96,7 +97,7 @@ Status StopGracefully(System& system) {
   const auto losses = std::make_shared<Losses>();
   const auto flush = [&system, &core, losses, deadline] {
     system.Service<StopOfSteps>().has_begun = true;
-    losses->in_mailboxes = MailboxFlush(core).Run((deadline - core.clock().Now()) / 3 * 2);
+    losses->in_mailboxes = MailboxFlush(system).Run((deadline - core.clock().Now()) / 3 * 2);
     return absl::OkStatus();
   };
   // The hook is refused if a Stop() has begun, which overtakes the mailboxes.

@@ -15,14 +15,12 @@ class System;
 
 namespace quern::internal {
 
-class SystemCore;
-
 // Stops the system within its stop_timeout. Blocks the thread. Fails as SystemCore::StopBy(), and with:
 //   DEADLINE_EXCEEDED  Accepted tells were dropped; the text counts them.
 Status StopGracefully(System& system);
 
 // Adds the mailboxes of busy grains and actors to `work`. Blocks the thread.
-void AddBusyMailboxes(SystemCore& core, std::vector<UnfinishedWork>& work);
+void AddBusyMailboxes(System& system, std::vector<UnfinishedWork>& work);
 
 }  // namespace quern::internal
 

@@ -10,6 +10,7 @@
 #include "grain/grain_host.h"
 #include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/internal/helper_actor.h"
+#include "quern/runtime/internal/step_calls.h"
 #include "quern/runtime/system.h"
 #include "system/backlog.h"
 #include "system/graceful_stop.h"
@@ -36,19 +37,19 @@ void AddBusyGrains(SystemCore& core, std::vector<UnfinishedWork>& work) {
 }
 
 // The services list the work of their helpers, except for the steps of workflows.
-void FindBusyActors(ActorNode& parent, std::vector<CellPtr<ActorNode>>& busy) {
+void FindBusyActors(ActorNode& parent, bool with_steps, std::vector<CellPtr<ActorNode>>& busy) {
   Family* const family = parent.family_if_any();
   if (family == nullptr) return;
   for (CellPtr<ActorNode>& child : family->children.All()) {
-    if (HasMark<HelperActor>(*child) && !HasMark<RunsProgramCode>(*child)) continue;
-    FindBusyActors(*child, busy);
+    if (HasMark<HelperActor>(*child) && !(with_steps && HasMark<RunsProgramCode>(*child))) continue;
+    FindBusyActors(*child, with_steps, busy);
     if (child->CountIfIdle() != size_t{0}) busy.push_back(std::move(child));
   }
 }
 
-void AddBusyActors(SystemCore& core, std::vector<UnfinishedWork>& work) {
+void AddBusyActors(SystemCore& core, bool with_steps, std::vector<UnfinishedWork>& work) {
   std::vector<CellPtr<ActorNode>> busy;
-  if (const CellPtr<ActorNode> root = core.SharedRoot()) FindBusyActors(*root, busy);
+  if (const CellPtr<ActorNode> root = core.SharedRoot()) FindBusyActors(*root, with_steps, busy);
   const auto queued = CountMailboxes(core, busy, nullptr, kMailboxCountPatience);
   for (size_t i = 0; i < busy.size(); ++i) {
     SenderStamp owner;
@@ -66,9 +67,9 @@ void AddBusyActors(SystemCore& core, std::vector<UnfinishedWork>& work) {
 
 }  // namespace
 
-void AddBusyMailboxes(SystemCore& core, std::vector<UnfinishedWork>& work) {
-  AddBusyGrains(core, work);
-  AddBusyActors(core, work);
+void AddBusyMailboxes(System& system, std::vector<UnfinishedWork>& work) {
+  AddBusyGrains(*system.core(), work);
+  AddBusyActors(*system.core(), system.Service<StopOfSteps>().has_begun, work);
 }
 
 // The services come first, because their messages continue to mailboxes.
@@ -76,7 +77,7 @@ std::vector<UnfinishedWork> ListUnfinishedWork(System& system) {
   SystemCore& core = *system.core();
   std::vector<UnfinishedWork> work;
   for (const SystemService* service : core.service_table().All()) service->AddUnfinished(work);
-  AddBusyMailboxes(core, work);
+  AddBusyMailboxes(system, work);
   return work;
 }
 

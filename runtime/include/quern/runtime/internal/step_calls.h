@@ -49,11 +49,13 @@ void NoteRequestWithKey();
 // Returns true if the calling grain still has its lease.
 bool CallerMayServe();
 
-// Tells workflows that their System has begun a graceful stop, after which no step begins.
+// Tells workflows that a graceful stop has finished the other work of their System. From then on no step
+// begins, and the open ones count as accepted work.
 struct StopOfSteps final : SystemService {
   explicit StopOfSteps(System& /*system*/) {}
   void Stop() override {}
 
+  std::atomic<bool> has_steps{false};  // a workflow has run here
   std::atomic<bool> has_begun{false};
   // A workflow that has to move waits this long for its open steps.
   std::atomic<Duration> patience{std::chrono::seconds(5)};
