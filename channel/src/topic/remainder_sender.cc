@@ -57,6 +57,12 @@ Remainder PageOf(const Remainder& whole, size_t first) {
   return page;
 }
 
+// Returns an error if the messages cannot follow a subscription that still exists.
+Status OutcomeOf(const StatusOr<RemainderReceipt>& receipt) {
+  if (!receipt.ok() || receipt->is_awaited || receipt->is_unsubscribed) return receipt.status();
+  return absl::AbortedError("the next host has continued without them");
+}
+
 }  // namespace
 
 class RemainderSender::Runner : public Actor<RunnerApi> {
@@ -102,7 +108,7 @@ uint64_t RemainderSender::Run() {
   if (is_awaited) AwaitPublishers(next->home_term);
   AwaitDelivery(is_awaited);
   uint64_t dropped = 0;
-  Status sent = next.status();
+  Status sent = OutcomeOf(next);
   for (const Remainder& remainder : Close(&dropped)) {
     if (is_awaited && sent.ok()) sent = Send(remainder);
     if (!sent.ok()) dropped += remainder.messages.size();
@@ -171,7 +177,7 @@ std::vector<Remainder> RemainderSender::Close(uint64_t* dropped) {
 Status RemainderSender::Send(const Remainder& remainder) {
   for (uint64_t first = 0;;) {
     const StatusOr<RemainderReceipt> receipt = Ask(PageOf(remainder, first), first);
-    if (!receipt.ok() || !receipt->is_awaited || receipt->is_complete) return receipt.status();
+    if (!receipt.ok() || !receipt->is_awaited || receipt->is_complete) return OutcomeOf(receipt);
     if (receipt->received == first) return absl::InternalError("the next host takes no page");
     first = receipt->received;
   }

@@ -42,6 +42,7 @@ bool Spool::Offer(const Publication& publication, uint64_t interruptions) {
   const absl::MutexLock lock(&mutex_);
   hub_interruptions_ = interruptions;
   if (!holds()) {
+    overdue_.clear();
     if (!Admit(publication.origin, publication.number)) return true;
     if (queue_.empty() && (subscription_->HasRoom() || !MayWait())) {
       return subscription_->Store(publication, interruptions_ + interruptions);
@@ -81,6 +82,14 @@ uint64_t Spool::interruptions() const {
 
 std::optional<Spool::Progress> Spool::Accept(const Remainder& page, size_t first) {
   const absl::MutexLock lock(&mutex_);
+  // A sender repeats its last page if the receipt is lost.
+  if (const auto joined = joined_.find(page.id); joined != joined_.end()) {
+    return Progress{joined->second, true};
+  }
+  if (std::ranges::contains(overdue_, page.id, &Remainder::id)) {
+    awaited_ = std::exchange(overdue_, {});
+    --interruptions_;
+  }
   const auto found = std::ranges::find(awaited_, page.id, &Remainder::id);
   if (found == awaited_.end()) return std::nullopt;
   if (!found->is_complete && first == found->messages.size()) {
@@ -102,6 +111,10 @@ bool Spool::awaits() const {
 void Spool::GiveUp() {
   const absl::MutexLock lock(&mutex_);
   ++interruptions_;
+  const auto has_begun = [](const Remainder& one) {
+    return one.is_complete || !one.messages.empty();
+  };
+  if (queue_.empty() && std::ranges::none_of(awaited_, has_begun)) overdue_ = awaited_;
   Release();
 }
 
@@ -171,6 +184,7 @@ void Spool::Release() {
     if (Admit(std::exchange(message.origin, 0), message.number)) Push(std::move(message));
   };
   for (Remainder& remainder : std::exchange(awaited_, {})) {
+    if (remainder.is_complete) joined_[remainder.id] = remainder.messages.size();
     for (const auto& [origin, number] : remainder.cut) Admit(origin, number);
     std::ranges::for_each(remainder.messages, admit);
     interruptions_ += remainder.interruptions;

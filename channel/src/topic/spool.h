@@ -54,7 +54,8 @@ class Spool {
   // Returns nothing if the Remainder is not awaited.
   std::optional<Progress> Accept(const Remainder& page, size_t first);
   bool awaits() const;
-  // Continues without the missing Remainders, and counts an interruption.
+  // Continues without the missing Remainders, and counts an interruption. A page takes that back, unless
+  // a message has overtaken them.
   void GiveUp();
 
   // ---- For the move to the next host
@@ -87,7 +88,9 @@ class Spool {
   mutable absl::Mutex mutex_;
   Subscription* subscription_ ABSL_GUARDED_BY(mutex_) = nullptr;
   std::vector<Remainder> awaited_ ABSL_GUARDED_BY(mutex_);
-  std::list<SpooledMessage> queue_ ABSL_GUARDED_BY(mutex_);  // an empty deque would allocate
+  std::vector<Remainder> overdue_ ABSL_GUARDED_BY(mutex_);     // given up, and not overtaken yet
+  std::map<uint64_t, size_t> joined_ ABSL_GUARDED_BY(mutex_);  // the sizes of those that came whole
+  std::list<SpooledMessage> queue_ ABSL_GUARDED_BY(mutex_);    // an empty deque would allocate
   size_t bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   std::map<uint64_t, Last> last_ ABSL_GUARDED_BY(mutex_);  // by origin
   Time catch_up_until_ ABSL_GUARDED_BY(mutex_) = Time::min();

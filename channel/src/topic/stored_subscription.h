@@ -105,7 +105,8 @@ struct RemainderReceipt {
   bool is_awaited = false;
   uint64_t received = 0;  // messages
   bool is_complete = false;
-  uint64_t home_term = 0;  // of the activation
+  uint64_t home_term = 0;        // of the activation
+  bool is_unsubscribed = false;  // so a Remainder that is not awaited is no loss
 };
 
 struct SubscriptionsApi : Protocol<void(AddSubscription), bool(RemoveSubscription),

@@ -51,8 +51,9 @@ void SubscriptionGrain::OnDeactivate(const Status& /*why*/) {
     if (has_successor) senders.push_back(feed->Leave());
     feed->Close();
   }
-  // After a failure, the latest durable messages come again, and no feed awaits the plain ones.
-  if (!SaveChanges().ok()) return;
+  // After a failure, the latest durable messages come again. The next feed may then not await the plain
+  // ones, and their senders count them as dropped.
+  SaveChanges().IgnoreError();
   for (auto& sender : senders) Start(std::move(sender));
 }
 
@@ -106,12 +107,13 @@ Status SubscriptionGrain::On(const CheckFeeds&) {
 
 StatusOr<RemainderReceipt> SubscriptionGrain::On(const RemainderPage& page) {
   const auto found = feeds_.find({page.pattern, page.type});
-  if (found == feeds_.end()) return RemainderReceipt();
+  if (found == feeds_.end()) return RemainderReceipt{.is_unsubscribed = true};
   if (!found->second->is_open()) {
     return absl::UnavailableError("the subscription to " + page.pattern + " has not started");
   }
   RemainderReceipt receipt = found->second->Accept(page);
   receipt.home_term = epoch().home_term;
+  if (receipt.is_awaited) CheckLater();  // the feed may have begun to wait again
   return receipt;
 }
 

@@ -8,8 +8,10 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "quern/runtime/memory_state_store.h"
 #include "quern/testing/test_cluster.h"
 #include "quern/topics.h"
 
@@ -77,6 +79,22 @@ struct Ticker : Actor<TickerApi> {
   Duration period;
 };
 
+// Once it is `armed`, it fails all saves of the next activation of a subscription that saves.
+struct FailingStore : MemoryStateStore {
+  void Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
+            std::function<void(StatusOr<StateClaim>)> done) override {
+    if (claim.id.kind == "quern.named.topics-of.cart") {
+      if (std::exchange(armed, false)) failing = claim.epoch;
+      if (claim.epoch == failing) return done(absl::UnavailableError("the disk is gone"));
+    }
+    MemoryStateStore::Save(claim, std::move(snapshot), timeout, std::move(done));
+  }
+  bool seen_by_other_processes() const override { return true; }
+
+  bool armed = false;
+  std::optional<Epoch> failing;
+};
+
 // Returns the runs of consecutive numbers, such as " 1-4 7-9".
 std::string RunsOf(const std::vector<int>& numbers) {
   std::string text;
@@ -117,6 +135,25 @@ class MovingTopicsTest : public ::testing::TestWithParam<uint64_t> {
     cluster_->RunFor(200ms);
   }
 
+  // Leaves the subscription with a backlog on node 0.
+  void SubscribeWithBacklog() {
+    scene_.work = 1s;
+    Subscribe(0);
+    for (int i = 0; i < 20; ++i) Publish(cluster_->system(1), 1);
+    cluster_->RunFor(10ms);
+  }
+  void Move() {
+    ASSERT_EQ(cluster_->Drain(0), Status());
+    ASSERT_TRUE(cluster_->RunUntil(
+        [&] { return cluster_->NodeOf({"quern.named.topics-of.cart", "a"}).value_or(0) != 0; }));
+  }
+  // Keeps the former host silent for longer than the next one waits.
+  void MoveInSilence() {
+    Move();
+    cluster_->Pause(0);
+    cluster_->RunFor(11s);
+  }
+
   void ExpectAllOnceAndInOrder(Duration within = 10s) {
     cluster_->RunFor(3s);
     publishes_ = false;
@@ -130,6 +167,7 @@ class MovingTopicsTest : public ::testing::TestWithParam<uint64_t> {
   }
 
   Scene scene_;
+  FailingStore store_;
   GrainScope scope_ = GrainScope::kAutomatic;
   std::map<int, int> sent_;
   bool publishes_ = true;
@@ -280,6 +318,54 @@ TEST_P(MovingTopicsTest, AStopCountsTheMessagesThatItCannotPassOn) {
   ASSERT_EQ(cluster_->Drain(0), Status());
 
   cluster_->Pause(Host());
+
+  EXPECT_THAT(cluster_->Stop(0).ToString(), ::testing::HasSubstr("in subscriptions"));
+}
+
+TEST_P(MovingTopicsTest, LateMessagesFollowTheirSubscriptionIfNoneHasOvertakenThem) {
+  Start();
+  SubscribeWithBacklog();
+  MoveInSilence();
+  ASSERT_LT(scene_.numbers[1].size(), 10);
+
+  EXPECT_EQ(cluster_->Stop(0), Status());
+
+  ExpectAllOnceAndInOrder(30s);
+  EXPECT_EQ(scene_.last.interruptions, 0);
+}
+
+TEST_P(MovingTopicsTest, AStopCountsLateMessagesThatOthersHaveOvertaken) {
+  Start();
+  SubscribeWithBacklog();
+  MoveInSilence();
+  Publish(cluster_->system(1), 1);
+  cluster_->RunFor(100ms);
+
+  EXPECT_THAT(cluster_->Stop(0).ToString(), ::testing::HasSubstr("in subscriptions"));
+
+  cluster_->RunFor(30s);
+  EXPECT_TRUE(std::ranges::is_sorted(scene_.numbers[1]));
+  EXPECT_EQ(scene_.numbers[1].back(), 21);
+  EXPECT_EQ(scene_.last.interruptions, 1);
+}
+
+TEST_P(MovingTopicsTest, AStopCountsNothingForASubscriptionThatHasEnded) {
+  Start();
+  SubscribeWithBacklog();
+  Move();
+  System& other = cluster_->system(1);
+  ASSERT_EQ(other.topics().Unsubscribe<Price>("prices", other.Grain<CartApi>("a")), Status());
+
+  EXPECT_EQ(cluster_->Stop(0), Status());
+}
+
+TEST_P(MovingTopicsTest, AStopCountsTheMessagesOfAMoveThatCouldNotBeSaved) {
+  Start(
+      {.configure = [this](int, ClusterNodeOptions& node) { node.system.state_store = &store_; }});
+  Subscribe(0);
+  scene_.work = 20ms;
+  KeepPublishing(1);
+  store_.armed = true;
 
   EXPECT_THAT(cluster_->Stop(0).ToString(), ::testing::HasSubstr("in subscriptions"));
 }
