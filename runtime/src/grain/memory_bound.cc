@@ -136,7 +136,7 @@ void MemoryBound::Stop() {
 void MemoryBound::GiveBack(const MemoryReading& reading, size_t grains, Time now) {
   if (mass_end_.HasFallen(grains)) {
     parts_.ended.Shrink(kKeptAfterMassEnd);
-    parts_.services.sender_epochs().Shrink(kKeptAfterMassEnd);
+    parts_.services.sender_epochs().Compact();
   }
   if (parts_.services.options().eviction.memory_used != nullptr) return;
   trims_.grains_max = std::max(trims_.grains_max, grains);

@@ -29,6 +29,11 @@ constexpr size_t kProbeShare = 256;  // of the limit
 constexpr support::Backoff kProbeBackoff(seconds(1), std::chrono::hours(1));
 constexpr Duration kTellsWaitFor = seconds(1);
 
+// Marks the refusal of an ask, so that a feed repeats its value.
+Status NotStarted(Status refusal, const GrainId& id) {
+  return WithCause(std::move(refusal), ErrorCause::kNotStarted, id.ToString());
+}
+
 // Refuses the asks that cannot wait until `refuses_from`. Returns how many have no answer.
 size_t RefuseAsks(const std::vector<Envelope*>& asks, Time refuses_from, Time now,
                   const Status& why) {
@@ -50,7 +55,8 @@ Status MemoryGate::CheckWhileClosed(const GrainId& id, const Envelope& message) 
   const bool is_refused = message.is_ask() ? clock_.Now() >= refuses_from_.load() : is_full_.load();
   if (!is_refused || !IsProgramKind(id.kind)) return absl::OkStatus();
   ++refusals_;
-  return message.is_ask() ? Refusal(id) : absl::ResourceExhaustedError(Shortage(id));
+  return message.is_ask() ? NotStarted(Refusal(id), id)
+                          : absl::ResourceExhaustedError(Shortage(id));
 }
 
 // Quern's own grains do the work of handlers that have begun, and stateless workers load nothing.
@@ -63,8 +69,9 @@ StoreTurn::Verdict MemoryGate::AdmitWhileClosed(Activation& activation, Turn& tu
   const Time now = clock_.Now();
   activation.store_turn().ForgetAsks();
   const std::vector<Envelope*> asks = activation.messages().Asks();
+  const GrainId& id = activation.grain_id();
   const size_t open =
-      asks.empty() ? 0 : RefuseAsks(asks, refuses_from, now, Refusal(activation.grain_id()));
+      asks.empty() ? 0 : RefuseAsks(asks, refuses_from, now, NotStarted(Refusal(id), id));
   const size_t messages = activation.acceptance().waiting();
   const bool has_tells = messages > asks.size();
   {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <string>
+#include <vector>
 
 #include "quern/runtime/internal/foreign_epoch.h"
 #include "quern/runtime/internal/short_text.h"
@@ -106,6 +107,22 @@ void EpochGuard::Shrink(size_t grains) {
       shard.by_use.pop_back();
     }
     shard.by_id.rehash(0);
+  }
+}
+
+// An entry that lay between ended grains keeps a page of memory. The former entries are freed last, or the
+// copies of the next shard would take their places.
+void EpochGuard::Compact() {
+  constexpr Epoch kFirstOfClusters{.view_version = 1};
+  std::vector<Entries> former;
+  for (Shard& shard : shards_) {
+    absl::MutexLock lock(&shard.mutex);
+    shard.by_id.clear();
+    former.emplace_back().swap(shard.by_use);
+    for (const Entry& entry : former.back()) {
+      if (entry.second.highest < kFirstOfClusters && entry.second.heard.IsZero()) continue;
+      shard.by_id.insert(shard.by_use.insert(shard.by_use.end(), entry));
+    }
   }
 }
 

@@ -51,6 +51,9 @@ class EpochGuard {
   void Clear();
   // Forgets all but about so many of the grains that were used last, and frees their memory.
   void Shrink(size_t grains);
+  // Frees memory without admitting a stale sender: it forgets only grains that ran outside a cluster,
+  // and moves the other entries together.
+  void Compact();
 
   // Returns the zero epoch if the grain is unknown or forgotten.
   Epoch Highest(const GrainId& id) const { return Find(id).highest; }

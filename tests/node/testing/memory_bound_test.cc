@@ -11,10 +11,13 @@
 #include <gtest/gtest.h>
 
 #include "quern/quern.h"
+#include "quern/runtime/internal/shrinking.h"
 #include "quern/runtime/metrics.h"
+#include "quern/runtime/network_port.h"
 #include "quern/runtime/transaction.h"
 #include "quern/testing/step_system.h"
 #include "quern/testing/test_cluster.h"
+#include "quern/topics.h"
 
 namespace quern::testing::memory_bound_test {
 
@@ -46,8 +49,11 @@ struct Add {
   int64_t amount = 0;
   Plan plan = Plan::kNone;
 };
-struct Tick {};
-struct CounterApi : Protocol<int64_t(Add), void(Tick)> {
+struct Tick {
+  static constexpr std::string_view kQuernName = "test.Tick";
+};
+struct Bump {};
+struct CounterApi : Protocol<int64_t(Add), void(Tick), void(Bump)> {
   static constexpr std::string_view kKind = "counter";
 };
 struct NoteApi : Protocol<int64_t(Add)> {
@@ -79,6 +85,7 @@ struct Counter : Counted<CounterApi> {
     return *total += add.amount;
   }
   void On(const Tick&) {}
+  void On(const Bump&) { ++memory->added; }
 
   State<int64_t> total{this};
 };
@@ -239,6 +246,20 @@ TEST_F(MemoryBoundTest, AcceptedTellsAreKeptAndFurtherOnesAreRefusedWhenTheMemor
   EXPECT_EQ(memory_.added, 50);
 }
 
+// The first value waits for room before it is refused, and the later tries are refused at once.
+TEST_F(MemoryBoundTest, TheValuesOfATopicWaitUntilTheMemoryIsBack) {
+  ASSERT_TRUE(system_.topics().Subscribe<Bump>("bumps", counter("new")).ok());
+  memory_.other = 920;
+  for (int i = 0; i < 5; ++i) ASSERT_TRUE(system_.topics().Publish("bumps", Bump{}).ok());
+  system_.RunFor(10s);
+  EXPECT_EQ(memory_.added, 0);
+
+  memory_.other = 0;
+  system_.RunFor(1min);
+
+  EXPECT_EQ(memory_.added, 5);
+}
+
 TEST_F(MemoryBoundTest, AStopEndsGrainsThatWaitForMemory) {
   Fill(910);
   for (int key = 0; key < 50; ++key) counter(std::to_string(key)).Tell(Add{1, Plan::kStay});
@@ -246,6 +267,36 @@ TEST_F(MemoryBoundTest, AStopEndsGrainsThatWaitForMemory) {
 
   EXPECT_TRUE(system_.StopWithin(1s).ok());
   EXPECT_THAT(memory_.active, ElementsAre());
+}
+
+TEST(MassEndTest, StaleSendersAreStillRefusedAfterIt) {
+  constexpr int kSenders = 1000;
+  Memory memory;
+  StepSystem system(
+      {.system = {.eviction = {.memory_max = kLimit, .memory_used = [] { return size_t{0}; }}}});
+  ASSERT_TRUE(system.Host<Counter>({.idle_timeout = 10s}, &memory).ok());
+  const auto count_admitted = [&](uint64_t view) {
+    int admitted = 0;
+    for (int key = 0; key < kSenders; ++key) {
+      InboundMessage tick;
+      tick.kind = CounterApi::kKind;
+      tick.type_name = Tick::kQuernName;
+      tick.sender = {GrainId("remote", std::to_string(key)), Epoch{0, 1, view, 1}, 0};
+      StatusOr<RemoteMessage> message = system.network_port().Decode(std::move(tick));
+      if (!message.ok()) continue;
+      ++admitted;
+      (*std::move(message)).Fail(absl::CancelledError());
+    }
+    return admitted;
+  };
+  ASSERT_EQ(count_admitted(7), kSenders);
+
+  for (size_t key = 0; key < quern::internal::kMassEndMin; ++key)
+    system.Grain<CounterApi>(std::to_string(key)).Tell(Tick{});
+  system.RunFor(1min);
+
+  ASSERT_EQ(system.CountGrains(), 0u);
+  EXPECT_EQ(count_admitted(6), 0);
 }
 
 TEST(MemoryOptionsTest, ASteppedSystemIgnoresTheRealProcess) {
