@@ -112,6 +112,23 @@ TEST(NetworkSessionTest, ATellToAClientIsAcceptedOnlyWhileItIsConnected) {
   EXPECT_TRUE(node.unsure.empty());
 }
 
+TEST(NetworkSessionTest, ALongLostPeerIsDialledOnlyWhileTellsWantIt) {
+  auto [cluster, a, b] = TwoPeers();
+  cluster.net.CutBoth("a", "b");
+  a.network->Tell(b.address(), Letter("lost"));
+  cluster.time.RunFor(3h);
+  cluster.net.HealAll();
+  cluster.time.RunFor(1min);
+  EXPECT_EQ(b.network->stats().connections, 0u);
+
+  EXPECT_EQ(a.network->Tell(b.address(), Letter("refused")), TellResult::kUnreachable);
+  cluster.time.RunFor(3s);
+  EXPECT_EQ(a.network->Tell(b.address(), Letter("accepted")), TellResult::kAccepted);
+  cluster.time.RunFor(1s);
+
+  EXPECT_THAT(b.bodies(), ElementsAre("accepted"));
+}
+
 TEST(NetworkSessionTest, StopEndsSessionsWithTheReasonShutdown) {
   auto [cluster, a, b] = TwoPeers();
   Outcome outcome, after;

@@ -19,8 +19,8 @@ bool IsOrdinary(CloseReason reason) {
          reason == CloseReason::kWrongProcess;
 }
 
-// A process that has failed to answer is dialled about once per second, for so many times. Later, only an ask, a search
-// or a connection from its side shows that it is back.
+// A process that has failed to answer is dialled about once per second, for so many times after the last tell
+// that was refused for it. So a peer that nothing uses soon costs nothing.
 constexpr int kProbesMax = 600;
 
 // Returns true for the queue of a certain process whose end neither a session nor a view would show.
@@ -149,7 +149,11 @@ void Channels::Tick() {
   large_.Tick(now);
   renewals_.Tick(now, channels);
   env_.local.buffers->Trim();
-  for (const NetworkContext* lent : env_.lent) lent->local.buffers->Trim();
+  RenewProbes(*env_.outbox);
+  for (const NetworkContext* lent : env_.lent) {
+    lent->local.buffers->Trim();
+    RenewProbes(*lent->outbox);
+  }
 }
 
 StreamEvents* Channels::Accept(std::unique_ptr<Stream> stream) {
@@ -291,7 +295,7 @@ void Channels::OnOpen(Channel& channel, const PeerHello& peer) {
     if (queue->process == nullptr) peers_.Attach(*queue, peer.identity.process_id);
   }
   for (PeerQueue* reached : process.queues) {
-    reached->probes_left = 0;
+    reached->probes_left.reset();
     reached->SetMissing(false);
   }
   if (lane == kSystemLane && process.sessions++ == 0) {
@@ -352,7 +356,7 @@ void Channels::OnEnd(Channel& channel, StreamEnd how, CloseReason reason) {
   if (channel.process != nullptr) return OnOpenEnd(channel, how, reason);
   if (PeerQueue* const queue = channel.queue; !links_.IsOpen(channel)) {
     OnDialFailed(channel, WhyNotOpened(channel, reason));
-    if (queue != nullptr && reason == CloseReason::kWrongProcess) queue->probes_left = 0;
+    if (queue != nullptr && reason == CloseReason::kWrongProcess) queue->probes_left.reset();
     return;
   }
   const std::string end =
@@ -475,10 +479,18 @@ void Channels::Pause(PeerQueue& queue) {
     queue.retry = 0;
     queue.SetDown(false);
     EnsureSession(queue);
-    if (queue.probes_left == 0) return;
-    --queue.probes_left;
+    if (queue.probes_left.value_or(0) == 0) return;
+    --*queue.probes_left;
     RouteOrDial(queue, kUserLane);
   }));
+}
+
+void Channels::RenewProbes(Outbox& outbox) {
+  for (const PeerAddress& peer : outbox.TakeMissed()) {
+    PeerQueue& queue = peers_.QueueOf(env_.outbox->Ensure(peer));
+    if (!queue.probes_left.has_value()) continue;  // the process has ended, or is back
+    if (std::exchange(queue.probes_left, kProbesMax) == 0) Pause(queue);
+  }
 }
 
 void Channels::EnsureSession(PeerQueue& queue) {

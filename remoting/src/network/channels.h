@@ -99,6 +99,7 @@ class Channels {
   void OnDialFailed(Channel& channel, const std::string& error);
   void ReportLoss(const ProcessId& process, uint16_t lane) const;
   void Pause(PeerQueue& queue);
+  void RenewProbes(Outbox& outbox);
   void EnsureSession(PeerQueue& queue);
   void ForgetClientsSoon();
 

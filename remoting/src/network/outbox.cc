@@ -163,7 +163,11 @@ Outbox::Push Outbox::AddToPeer(const PeerAddress& peer, Add add, Queued what) {
     Entry* const entry = is_last ? last_found_ : FindLocked(peer, limits::kPeersMax);
     if (entry == nullptr) return Push::kFull;
     if (entry->closed) return Push::kClosed;
-    if (entry->down || (entry->refuses_tells && what == Queued::kTell)) return Push::kDown;
+    if (entry->refuses_tells && what == Queued::kTell) [[unlikely]] {
+      if (!std::exchange(entry->is_missed, true)) missed_.push_back(entry);
+      return Push::kDown;
+    }
+    if (entry->down) return Push::kDown;
     if (!add(*entry)) return Push::kFull;
     if (!std::exchange(entry->dirty, true)) queued_.peers.push_back(entry);
     return Push::kAccepted;
@@ -350,6 +354,16 @@ void Outbox::SetDown(Entry* entry, bool down) {
 void Outbox::SetRefusesTells(Entry* entry, bool refuses) {
   const ShortLock::Holder lock(lock_);
   entry->refuses_tells = refuses;
+}
+
+std::vector<PeerAddress> Outbox::TakeMissed() {
+  std::vector<PeerAddress> peers;
+  const ShortLock::Holder lock(lock_);
+  for (Entry* entry : std::exchange(missed_, {})) {
+    entry->is_missed = false;
+    peers.push_back(entry->address);
+  }
+  return peers;
 }
 
 void Outbox::SetClosed(Entry* entry) {

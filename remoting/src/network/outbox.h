@@ -95,6 +95,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
     bool down = false;           // the last dial failed and the pause after it is not over
     bool closed = false;         // closed by ClosePeer
     bool refuses_tells = false;  // see PeerQueue::SetMissing()
+    bool is_missed = false;      // listed for TakeMissed()
     std::string dial_error{};
   };
 
@@ -173,6 +174,8 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
 
   void SetDown(Entry* entry, bool down);
   void SetRefusesTells(Entry* entry, bool refuses);
+  // Returns the peers for which a tell was refused because of that since the last call.
+  std::vector<PeerAddress> TakeMissed();
   void SetClosed(Entry* entry);
   // Records why the last dial has failed. Returns true if the one before had another reason.
   bool SetDialError(Entry* entry, const std::string& error);
@@ -209,6 +212,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   bool batching_ = false;
   absl::flat_hash_map<PeerAddress, std::unique_ptr<Entry>, PeerAddressHash> peers_;
   absl::flat_hash_set<ProcessId> connected_;
+  std::vector<Entry*> missed_;  // never those of clients, which Remove() frees
   Entry* last_found_ = nullptr;
   uint64_t entries_made_ = 0;
   uint64_t unhandled_bytes_ = 0;  // of all lanes of the node

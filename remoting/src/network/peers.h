@@ -14,6 +14,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -76,7 +77,8 @@ class PeerQueue {
   std::array<bool, kLanes> dialling{};
   int failures = 0;             // failed dials in a row
   Executor::TimerId retry = 0;  // 0: no pause in progress
-  int probes_left = 0;          // dials that show whether the process is still there
+  // The dials that show whether the process is still there. It is empty while that is known.
+  std::optional<int> probes_left;
   bool keep_session = false;
 
  private:
