@@ -65,6 +65,9 @@ INSTANTIATE_TEST_SUITE_P(
               "world seed=55 seconds=9 datacenters=2 nodes=1 stream remote_actor tells=1 "
               "period_ms=2000 "
               "event deploy"},
+        Found{"AStashOutlastsThePassivationOfItsActor",
+              "world seed=1 seconds=12 nodes=1 stream actor tells=1 deactivate_every=3 "
+              "event stash stream=actor at_ms=1000 for_ms=8000"},
         Found{"AnOutboxSendsAlthoughItsGrainEnds",
               "world seed=474 seconds=2 nodes=1 stream outbox period_ms=2000 deactivate_every=1"},
         Found{"ProducersOfTwoNodesDoNotStarveEachOther",

@@ -266,10 +266,15 @@ TurnResult ActorCell::OnWindDownSignals(Turn& turn, uint32_t bits) {
   return TurnResult::kContinue;
 }
 
-// A restart stops children at once and repeats the stash, so a routee tries again after a later message.
+// A stop would drop a stash, and a restart stops children at once and repeats the stash. So the actor
+// then tries again after a later message, or after its idle time.
 TurnResult ActorCell::Passivate(Turn& turn) {
   if (!HasMark<EvictionExemption>(*parent())) {
-    return BeginWindDown(turn, WindDown::Cause::kPassivated);
+    if (!WindDown::HoldsMessages(*this, Now(turn))) {
+      return BeginWindDown(turn, WindDown::Cause::kPassivated);
+    }
+    MakeExtras().passivation.RestartIdleTime();
+    return TurnResult::kContinue;
   }
   const bool has_work = (stash() != nullptr && stash()->size() != 0) ||
                         WindDown::HasBusyDescendants(*this, Now(turn));
@@ -287,8 +292,10 @@ TurnResult ActorCell::StopIfWoundDown(Turn& turn) {
   using enum WindDown::Cause;
   ActorExtras& mine = MakeExtras();
   const WindDown::Cause cause = mine.wind_down.cause();
-  if ((cause == kPassivated || cause == kEvicted) && mine.passivation.paused()) {
+  if (mine.wind_down.is_optional() &&
+      (mine.passivation.paused() || WindDown::HoldsMessages(*this, Now(turn)))) {
     mine.wind_down.Cancel();
+    mine.passivation.RestartIdleTime();
     return TurnResult::kContinue;
   }
   const bool cannot_finish = cause == kDismissed && state_ != ActorState::kRunning;

@@ -139,6 +139,13 @@ bool WindDown::HasBusyDescendants(const ActorNode& actor, Time now) {
   return below.runs || below.has_work || below.is_held;
 }
 
+bool WindDown::HoldsMessages(const ActorNode& actor, Time now) {
+  if (HasStashed(actor)) return true;
+  Activity below;
+  AddDescendants(actor, now, &below);
+  return below.is_held;
+}
+
 // --- The actor's turn -------------------------------------------------------------------------
 
 void WindDown::Begin(Cause cause) {
@@ -190,7 +197,8 @@ bool WindDown::HasFinished(const ActorNode& actor, Time now) {
     }
     const bool gives_up = moves && !follows_up;
     if (gives_up && now - progress_->advanced >= kWindDownFollowUpTime) return true;
-    if (all.runs || (all.has_work && !gives_up) || (all.is_held && follows_up)) return false;
+    if (all.runs || (all.has_work && !gives_up)) return false;
+    if (all.is_held && (follows_up || is_optional())) return false;
     if (std::exchange(posts, all.posts) != all.posts && look != 0) return false;
   }
   complete_.store(true, std::memory_order_relaxed);

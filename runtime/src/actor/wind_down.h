@@ -9,6 +9,8 @@
 //   what an actor sends to itself, and anything for an actor with a stash, for kWindDownFollowUpTime
 // Both times begin when the topmost actor has handled the messages that waited at first.
 //
+// A passivation or an eviction is only a choice, so it is called off if the tree holds messages back.
+//
 // Each actor of such a tree counts its senders (CellGate::kGuarded), so a message is either refused
 // to its sender or found by the last check.
 //
@@ -46,10 +48,11 @@ class WindDown {
 
   // Says that the actor or an ancestor may wind down. Call it before the actor starts.
   void Allow() { possible_ = true; }
-  // These two are thread-safe.
+  // These four are thread-safe.
   bool possible() const { return possible_; }
   Cause cause() const { return cause_.load(std::memory_order_seq_cst); }
   bool begun() const { return cause() != Cause::kNone; }
+  bool is_optional() const { return cause() == Cause::kPassivated || cause() == Cause::kEvicted; }
 
   // Asks a routee to wind down. `heir` gets what is left in its stash, and may be null. Call it once.
   // Thread-safe.
@@ -63,6 +66,8 @@ class WindDown {
 
   // Returns true if a descendant has a message, a stash or work under way.
   static bool HasBusyDescendants(const ActorNode& actor, Time now);
+  // Returns true if the actor or a descendant has a stash with messages, or a descendant is suspended.
+  static bool HoldsMessages(const ActorNode& actor, Time now);
 
   // Begins the wind-down, or changes its cause.
   void Begin(Cause cause);

@@ -72,7 +72,9 @@ struct Worker : Actor<WorkerApi> {
 
   Worker(Tally* its, Ref<WorkerApi> its_boss) : tally(its), boss(std::move(its_boss)) {}
   const Ref<WorkerApi>& Child(Context& context) {
-    if (!child) child = context.Spawn<Worker>("child", tally, Ref<WorkerApi>(Self())).value();
+    if (child) return *child;
+    child = context.Spawn<Worker>({.stash_capacity = 1}, "child", tally, Ref<WorkerApi>(Self()))
+                .value();
     return *child;
   }
 
@@ -136,28 +138,44 @@ TEST_P(OwnStopsTest, ASpentActorAwaitsItsChildAndItsPipe) {
   EXPECT_EQ(tally_.stopped, 2);
 }
 
-TEST_P(OwnStopsTest, AStashThatIsReleasedInTimeIsHandled) {
+TEST_P(OwnStopsTest, ASpentActorStaysUntilItsStashIsReleased) {
   const auto worker = Spawn({.passivate_after_messages = 1, .stash_capacity = 5});
   Send(worker, 3, Held{});
-  system_.RunFor(2s);
+  system_.RunFor(1h);
 
-  worker.Tell(Open{});
+  EXPECT_EQ(worker.Tell(Open{}), TellResult::kAccepted);
   system_.RunFor(200ms);
 
   EXPECT_EQ(tally_.done, 3);
   EXPECT_EQ(tally_.stopped, 1);
 }
 
-TEST_P(OwnStopsTest, AStashThatIsNeverReleasedIsRefused) {
+TEST_P(OwnStopsTest, AMessageThatIsStashedDuringAPassivationCallsItOff) {
   const auto worker = Spawn({.passivate_after_messages = 1, .stash_capacity = 5});
+  Send(worker, 2, Job{});
   worker.Tell(Held{});
-  auto answer = worker.AskAsync(Held{}, 1h);
+  system_.RunFor(1h);
 
-  system_.RunFor(4s);
+  EXPECT_EQ(worker.Tell(Open{}), TellResult::kAccepted);
+  system_.RunFor(200ms);
 
+  EXPECT_EQ(tally_.done, 3);
   EXPECT_EQ(tally_.stopped, 1);
-  EXPECT_TRUE(absl::IsUnavailable(answer.Await()));
-  EXPECT_EQ(system_.dead_letters(DeadLetterReason::kStopped), 1u);
+}
+
+TEST_P(OwnStopsTest, TheStashOfAChildKeepsItsSpentParent) {
+  const auto boss = Spawn({.passivate_after = 1min, .passivate_after_messages = 2});
+  const auto child = system_.Find<WorkerApi>(boss.Ask(Hire{}).value()).value();
+  child.Tell(Job{.takes = 1s});
+  child.Tell(Held{});
+  boss.Tell(Job{});
+  system_.RunFor(1h);
+
+  EXPECT_EQ(child.Tell(Open{}), TellResult::kAccepted);
+  system_.RunFor(2min);
+
+  EXPECT_EQ(tally_.done, 3);
+  EXPECT_EQ(tally_.stopped, 2);
 }
 
 TEST_P(OwnStopsTest, AnActorThatKeepsTellingItselfStops) {
@@ -297,7 +315,7 @@ TEST_P(OwnStopsTest, ARequestedStopOfTheSystemFinishesTheMailboxes) {
 }
 
 TEST_P(OwnStopsTest, ARequestedStopOfTheSystemCountsWhatItDrops) {
-  const auto worker = Spawn({.stash_capacity = 1});
+  const auto worker = Spawn({.passivate_after_messages = 1, .stash_capacity = 1});
   worker.Tell(Held{});
   Send(worker, 3, Job{.takes = 1h});
 
