@@ -156,7 +156,9 @@ void Weather::AddStop(const Trouble& stop, const Piece& piece, Exposure& exposur
   // An actor ends with its node, and its senders learn that a moment later.
   if (IsOneOf(stream_.feature, {Feature::kRemoteActor, Feature::kRemoteRouter})) {
     exposure.may_fail = true;
-    if (*piece.sent >= stop.from - kNewsTime / 10) exposure.may_be_lost = true;
+    // The stop counts the tells that reach it too late, but cannot see those that are still on their way.
+    const Millis blind_from = (stop.result.ok() ? stop.until : stop.from) - kNewsTime / 10;
+    if (*piece.sent >= blind_from) exposure.may_be_lost = true;
   }
 }
 
@@ -193,9 +195,6 @@ Exposure Weather::ExposureOf(const Piece& piece) const {
       exposure.may_fail = true;
       exposure.deadline = std::max(exposure.deadline, over + usual);
       if (IsFault(trouble->event.kind)) exposure.may_be_lost |= MayLose(*trouble, piece);
-      // A stash may not delay a stop for ever.
-      exposure.may_be_lost |= trouble->event.kind == EventKind::kStash &&
-                              stream_.deactivate_every != 0 && stream_.feature != Feature::kRouter;
       // The error of its own handler is the outcome of a tell.
       const bool has_failed = !piece.interrupted.ok() && !absl::IsCancelled(piece.interrupted);
       exposure.may_be_lost |= has_failed && !IsRepeated(stream_);

@@ -80,6 +80,7 @@ void AcceptedWork::Finish(Duration budget) {
       [this](const InterruptedTell&) { ++interrupted_; });
   abandonments_ =
       system_.events().Subscribe<AbandonedTell>([this](const AbandonedTell&) { ++abandoned_; });
+  late_tells_ = system_.events().Subscribe<LateTell>([this](const LateTell&) { ++late_; });
   topics_.Begin(system_.Service<SystemTopics>().Stats());
   auto& moves = system_.Service<topic::SubscriptionMoves>();
   dropped_in_moves_before_ = moves.dropped();
@@ -281,6 +282,7 @@ Status AcceptedWork::Dropped() {
   for (const UnfinishedWork& buffer : left_in_topics_) in_topics += buffer.open;
   add(in_topics, "in subscriptions");
   add(abandoned_, "in stashes and named actors");
+  add(late_, "that other nodes told to actors after these had stopped");
   add(interrupted_, "in handlers that were cancelled or could not save");
   if (total == 0) return absl::OkStatus();
   return absl::DeadlineExceededError(absl::StrCat(

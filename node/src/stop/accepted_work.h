@@ -96,6 +96,8 @@ class AcceptedWork {
   StatusOr<EventSubscription> interruptions_;
   std::atomic<uint64_t> abandoned_{0};
   StatusOr<EventSubscription> abandonments_;
+  std::atomic<uint64_t> late_{0};
+  StatusOr<EventSubscription> late_tells_;
 };
 
 }  // namespace quern::internal

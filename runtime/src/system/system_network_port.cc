@@ -7,10 +7,14 @@
 #include "base/describe_exception.h"
 #include "grain/grain_host.h"
 #include "grain/store_upgrade.h"
+#include "messaging/envelope_extra.h"
 #include "network/codec_scope.h"
 #include "network/hosted_options.h"
 #include "network/sender_fence.h"
+#include "quern/runtime/event_stream.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/interrupted_tell.h"
+#include "quern/runtime/internal/unfinished_work.h"
 #include "quern/runtime/system.h"
 #include "system/actor_refs.h"
 #include "system/inbound_message.h"
@@ -77,6 +81,11 @@ std::vector<ActivationInfo> SystemNetworkPort::Activations() const {
 
 TellResult SystemNetworkPort::DeliverToActor(std::string_view path, RemoteMessage message) {
   if (core_.stopping()) {
+    // Tell() has already returned kAccepted on the other node.
+    const EnvelopeExtra* const extra = FindExtra(*message.get());
+    if (IsTellOfProgram(message) && extra != nullptr && extra->receiver() != nullptr) {
+      core_.events().Publish(LateTell{});
+    }
     std::move(message).Fail(StopError(std::string(path) + ": the system is stopping"));
     return TellResult::kStopped;
   }

@@ -41,7 +41,9 @@ struct DoorApi : Protocol<std::string(Enter), void(Open), int(Quote), void(Deleg
 struct HallApi : Protocol<std::string(Enter), void(Sweep), int(Quote), void(Open)> {
   static constexpr std::string_view kKind = "hall";
 };
-struct SweeperApi : Protocol<void(Sweep)> {};
+struct SweeperApi : Protocol<void(Sweep)> {
+  static constexpr std::string_view kKind = "sweeper";
+};
 
 // On all nodes.
 std::vector<int64_t> entered;
@@ -243,6 +245,36 @@ TEST_F(MovedWorkTest, TheStashOfAnActorThatCannotMoveFailsTheStop) {
   cluster_.RunFor(1s);
 
   EXPECT_THAT(cluster_.Stop(0).message(), HasSubstr("has dropped 2 of"));
+}
+
+struct Pace {};
+struct Pacer : Actor<Protocol<void(Pace)>> {
+  Pacer(Ref<SweeperApi> its_sweeper, int* count)
+      : sweeper(std::move(its_sweeper)), accepted(count) {}
+  void On(const Pace&) { *accepted += sweeper.Tell(Sweep{}) == TellResult::kAccepted; }
+
+  const Ref<SweeperApi> sweeper;
+  int* const accepted;
+  const TimerId timer = Every(20ms, Pace{});
+};
+struct SlowToStop : Actor<SweeperApi> {
+  void On(const Sweep&) { ++swept; }
+  void OnStop(Context& context) { context.Sleep(500ms).IgnoreError(); }
+};
+
+TEST_F(MovedWorkTest, TellsOfAnotherNodeForAnActorThatHasStoppedFailTheStop) {
+  ASSERT_THAT(cluster_.system(1).Spawn<SlowToStop>("sweeper"), IsOk());
+  const auto sweeper = cluster_.system(0).Find<SweeperApi>("//node-1/sweeper").value();
+  int accepted = 0;
+  const auto pacer = cluster_.system(0).Spawn<Pacer>("pacer", sweeper, &accepted).value();
+  cluster_.RunFor(1s);
+
+  const Status stopped = cluster_.Stop(1);
+  ASSERT_THAT(pacer.StopAndWait(1s), IsOk());
+
+  ASSERT_GT(accepted, swept);
+  EXPECT_THAT(stopped.message(),
+              HasSubstr("has dropped " + std::to_string(accepted - swept) + " of"));
 }
 
 TEST_F(MovedWorkTest, AStopAwaitsTheLastHandlerOfAnActor) {

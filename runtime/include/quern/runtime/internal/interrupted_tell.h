@@ -11,6 +11,9 @@ struct InterruptedTell {};
 // The event of a tell that a stop has dropped from a stash, or from a named actor or its descendants.
 struct AbandonedTell {};
 
+// The event of a tell for an actor that has arrived from another node after the stop of the actors began.
+struct LateTell {};
+
 }  // namespace quern::internal
 
 #endif  // QUERN_RUNTIME_INTERNAL_INTERRUPTED_TELL_H_
