@@ -103,6 +103,31 @@ groups:
 
   - name: quern-handlers
     rules:
+      # Every node counts each grain, so this is a maximum and not a sum.
+      - alert: QuernGrainsQuarantined
+        expr: max by (job) (quern_grains_quarantined) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} grains of {{ $labels.job }} keep crashing their process, and are set aside"
+          advice: "Deploy a mended release, or use quern free. See which ones: quern check"
+
+      # Shedding takes the use below its mark again and again, so this uses the mean. A short scan does not count.
+      - alert: QuernMemoryLow
+        expr: avg_over_time(quern_memory_pressure[10m]) >= 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} ends idle grains early for lack of memory"
+          advice: "Raise its limit, or add nodes. See the use: quern check"
+
+      - alert: QuernMemoryFull
+        expr: quern_memory_pressure == 2
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new grains for lack of memory"
+          advice: "Raise its limit, or add nodes. Find long mailboxes: quern top --sort queued"
+
       - alert: QuernWorkerHeld
         expr: quern_held_workers > 0
         for: 2m

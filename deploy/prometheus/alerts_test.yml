@@ -266,6 +266,44 @@ tests:
               summary: "quern-shop has parked messages in mails"
               advice: "See, replay or discard them: quern parked"
 
+  # Two nodes report the same grains.
+  - interval: 1m
+    input_series:
+      - {series: 'quern_grains_quarantined{job="quern-shop", instance="a"}', values: 0x10 2x10}
+      - {series: 'quern_grains_quarantined{job="quern-shop", instance="b"}', values: 0x10 2x10}
+    alert_rule_test:
+      - {alertname: QuernGrainsQuarantined, eval_time: 5m}
+      - alertname: QuernGrainsQuarantined
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quern-shop}
+            exp_annotations:
+              summary: "2 grains of quern-shop keep crashing their process, and are set aside"
+              advice: "Deploy a mended release, or use quern free. See which ones: quern check"
+
+  # A short peak does not count. Later the node sheds most of the time, and then refuses.
+  - interval: 1m
+    input_series:
+      - {series: 'quern_memory_pressure{job="quern-shop", instance="a"}', values: 0x9 1 2 1 0x16 1 1 0 1 1 0 1 1 0 1 1 0 1 1 0 1 1 0 1 1 2x9}
+    alert_rule_test:
+      - {alertname: QuernMemoryFull, eval_time: 11m}
+      - {alertname: QuernMemoryLow, eval_time: 21m}
+      - {alertname: QuernMemoryFull, eval_time: 49m}
+      - alertname: QuernMemoryLow
+        eval_time: 49m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quern-shop, instance: a}
+            exp_annotations:
+              summary: "a ends idle grains early for lack of memory"
+              advice: "Raise its limit, or add nodes. See the use: quern check"
+      - alertname: QuernMemoryFull
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quern-shop, instance: a}
+            exp_annotations:
+              summary: "a refuses new grains for lack of memory"
+              advice: "Raise its limit, or add nodes. Find long mailboxes: quern top --sort queued"
+
   # The restart of a node, which resets the counter, does not count.
   - interval: 1m
     input_series:
