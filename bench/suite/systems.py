@@ -131,9 +131,9 @@ def compile_cc(workshop, name, sources, flags, inputs=()):
                    ROOT / "support/src/watched_process.cc"]
     includes = [harness / "include", ROOT / "support/include", ROOT / "runtime/include"]
     compiler = os.environ.get("CXX", "c++")
-    command = [compiler, "-std=c++20", "-O3", "-DNDEBUG", *(f"-I{folder}" for folder in includes), *map(str, all_sources),
+    command = [compiler, "-std=c++23", "-O3", "-DNDEBUG", *(f"-I{folder}" for folder in includes), *map(str, all_sources),
                "-o", str(program), *flags, "-pthread"]
-    tool(compiler, "a C++20 compiler")
+    tool(compiler, "a C++23 compiler")
     headers = sorted((harness / "include").rglob("*.h"))
     workshop.once(name, [*all_sources, *headers, *sources_of(name), *inputs, " ".join(command)],
                   lambda: run_tool(command))

@@ -210,6 +210,17 @@ class TroubleTest(NodeTest):
         self.assertTrue(group["advice"] and a.problems("dead_letters"))
         self.assertEqual(a.get("dead-letters", reason="Full")["groups"], [])
 
+    def test_low_memory_is_a_problem(self):
+        a = self.start("a", memory_max="32MiB").serving()
+        a.ask("account/x", "Deposit")  # the memory is read only while there are grains
+        a.tell("account/x", "Sleep", {"ms": 50_000})
+
+        a.tell("/clerk", "Fill", {"actors": 300_000, "prefix": "ballast"})
+
+        (problem,) = until(lambda: a.problems("memory_low"), "the report")
+        self.assertIn("of 32 MiB of memory", problem["text"])
+        self.assertIn("QUERN_MEMORY_MAX", problem["advice"])
+
     def test_an_actor_whose_restarts_are_spent_is_a_problem(self):
         (a,) = self.cluster("a")
         a.ask("/clerk", "Fill", {"actors": 1, "prefix": "frail"})

@@ -2,14 +2,12 @@
 
     instructions_test.py PROGRAM
 
-The limits lie 5 % above the figures of GCC 12 on x86-64. A commit that raises one states the reason.
-Other compilers and their libraries get 10 % more.
+The limits are for GCC 16 on x86-64. A commit that raises one states the reason.
 """
 
 import json
 import pathlib
 import platform
-import re
 import shutil
 import subprocess
 import sys
@@ -20,16 +18,14 @@ import suite_kit  # noqa: F401
 import instructions
 
 PROGRAM = sys.argv.pop()
-LIMITS = {"ask": 1660, "ping-pong": 455, "fan-in-1": 860, "grain-tell-1": 1030, "create": 3400}
+LIMITS = {"ask": 1826, "ping-pong": 500, "fan-in-1": 946, "grain-tell-1": 1133, "create": 3740}
 IDLE_ACTOR_BYTES_MAX = 120
 
 
 class InstructionsTest(unittest.TestCase):
     @unittest.skipUnless(shutil.which("valgrind") and platform.machine() == "x86_64", "needs valgrind on x86-64")
     def test_a_message_costs_no_more_instructions_than_before(self):
-        is_gcc_12 = re.search(rb"GCC: \([^)]*\) 12\.", pathlib.Path(PROGRAM).read_bytes())
-        for workload, own_limit in LIMITS.items():
-            limit = own_limit if is_gcc_12 else own_limit * 11 // 10
+        for workload, limit in LIMITS.items():
             with self.subTest(workload=workload):
                 each = instructions.Method().per_message(pathlib.Path(PROGRAM), workload)
                 print(f"{workload}: {each:.0f} instructions per message, at most {limit}", flush=True)

@@ -277,10 +277,9 @@ TEST_F(RemoteActorsTest, ASpawnMayChooseItsNodeAndOptions) {
     ASSERT_TRUE(worker.ok()) << worker.status();
     EXPECT_EQ(worker->Ask(std::string("Ann"), kPatience).value(),
               "Hi, Ann, from " + std::string(node));
-    // The reply leaves before the actor begins to stop, and an ask that comes in between is still handled.
-    Status later;
-    for (int i = 0; i < 1000 && later.ok(); ++i)
-      later = worker->Ask(std::string("Ben"), kPatience).status();
+    // The reply leaves before the actor begins to stop, so exactly one more ask may still be handled.
+    Status later = worker->Ask(std::string("Ben"), kPatience).status();
+    if (later.ok()) later = worker->Ask(std::string("Cleo"), kPatience).status();
     EXPECT_TRUE(absl::IsUnavailable(later)) << later;
   }
   const auto spawn = [&](const Datacenter& where, const SpawnOptions& options) {

@@ -21,7 +21,7 @@ def peak_mib(node):
 
 class LimitsTest(NodeTest):
     def hold(self, node, key):
-        """Starts a call that stays in flight."""
+        """Starts a tell that stays in flight. Its handler must not return: a tell has no reply that could be deferred."""
         self.assertEqual(node.call(f"load/{key}/Block", Prefer="respond-async")[0], 202)
 
     def test_a_large_body_gets_413_with_a_length_or_in_chunks(self):

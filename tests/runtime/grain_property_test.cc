@@ -413,6 +413,8 @@ TEST(GrainPropertyDeathTest, FindsALostWakeUp) {
   ExpectFound(StepFault::kLoseReadyActor, "nothing moves|kSomethingCanEndThisWait");
 }
 TEST(GrainPropertyDeathTest, FindsAGrainThatRunsTwiceAtATime) {
+  // The first violation ends the run. If a save has just failed, the second turn is noticed because it
+  // begins a handler before the first turn has ended the activation.
   ExpectFound(StepFault::kRunBeside, "not alone|a handler begins on a state that is lost");
 }
 TEST(GrainPropertyDeathTest, FindsMessagesOutOfOrder) {
