@@ -20,8 +20,7 @@ void PrintTo(const Found& found, std::ostream* out) { *out << found.behaviour; }
 class FoundFaultsTest : public ::testing::TestWithParam<Found> {};
 
 TEST_P(FoundFaultsTest, ThePlanViolatesNoOracle) {
-  const Verdict verdict =
-      RunAndJudge(PlanFromText(GetParam().plan).value(), {.judges_workflows = false});
+  const Verdict verdict = RunAndJudge(PlanFromText(GetParam().plan).value());
 
   for (const Violation& violation : verdict.violations) {
     ADD_FAILURE() << violation.name << "\n" << verdict.troubles << violation.example;
@@ -76,7 +75,14 @@ INSTANTIATE_TEST_SUITE_P(
         Found{"AStopFinishesTheValuesOfItsOwnSenders",
               "world seed=893 seconds=6 nodes=1 stream channel period_ms=4000 work_ms=250 "
               "event overload stream=channel for_ms=6000 amount=2 "
-              "event overload stream=channel for_ms=1500 amount=2 event deploy at_ms=7936"}),
+              "event overload stream=channel for_ms=1500 amount=2 event deploy at_ms=7936"},
+        Found{"TellsResumeIfThePeerHasConnectedWhileADialFailed",
+              "world seed=127 seconds=88 datacenters=2 nodes=1 stream relay tells=1 callers=3 "
+              "stream remote_actor callers=3 period_ms=8000 "
+              "event isolate_datacenter at_ms=14061 for_ms=12000"},
+        Found{"AWorkflowThatStartsDuringAStopRuns",
+              "world seed=46 seconds=3 database=1 stream workflow callers=2 period_ms=2000 "
+              "start_ms=1500 event deploy amount=1"}),
     ::testing::PrintToStringParamName());
 
 }  // namespace quern::storm::found_faults_test

@@ -187,20 +187,16 @@ class StreamJudge {
 
 }  // namespace
 
-std::vector<Violation> Judge(const Ledger& ledger, const OracleOptions& options) {
-  const auto is_judged = [&](std::optional<Feature> stream) {
-    return options.judges_workflows || stream != Feature::kWorkflow;
-  };
+std::vector<Violation> Judge(const Ledger& ledger) {
   std::vector<Violation> violations;
   for (const Mishap& mishap : ledger.mishaps) {
-    if (!is_judged(mishap.stream)) continue;
     const std::string name =
         "recovery: " + (mishap.stream ? NameOf(*mishap.stream) : "cluster") + ": " + mishap.what;
     if (std::ranges::count(violations, name, &Violation::name) > 0) continue;
     violations.push_back({name, mishap.why.ToString(), mishap.stream, 1});
   }
   for (const Stream& stream : ledger.plan.streams) {
-    if (is_judged(stream.feature)) StreamJudge(ledger, stream, violations).JudgeAll();
+    StreamJudge(ledger, stream, violations).JudgeAll();
   }
   return violations;
 }

@@ -17,10 +17,6 @@
 
 namespace quern::storm {
 
-struct OracleOptions {
-  bool judges_workflows = true;  // false: they still run, and may not harm other work
-};
-
 // All pieces of one stream that have the same symptom.
 struct Violation {
   std::string name = {};               // such as "conservation: router: lost"
@@ -29,7 +25,7 @@ struct Violation {
   int count = 0;
 };
 
-std::vector<Violation> Judge(const Ledger& ledger, const OracleOptions& options = {});
+std::vector<Violation> Judge(const Ledger& ledger);
 
 // Returns the time until which a run has to wait for work that is owed, or 0 if there is none.
 Millis OwedUntil(const Ledger& ledger);

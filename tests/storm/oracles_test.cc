@@ -41,9 +41,9 @@ void Crash(Ledger& ledger, int node, Millis at) {
   ledger.troubles.push_back({{.kind = EventKind::kCrash}, at, at, {node}});
 }
 
-std::vector<std::string> Names(const Ledger& ledger, const OracleOptions& options = {}) {
+std::vector<std::string> Names(const Ledger& ledger) {
   std::vector<std::string> names;
-  for (const Violation& violation : Judge(ledger, options)) names.push_back(violation.name);
+  for (const Violation& violation : Judge(ledger)) names.push_back(violation.name);
   return names;
 }
 
@@ -146,7 +146,7 @@ TEST(StormOraclesTest, AnOverloadedGrainMustWorkFairlyAndRefuseTheRest) {
               ElementsAre("recovery: grain: too little useful work under overload"));
 }
 
-TEST(StormOraclesTest, TheSwitchLeavesOutOnlyWorkflows) {
+TEST(StormOraclesTest, EachStreamHasItsOwnViolations) {
   Ledger ledger = FlawlessRun("stream workflow stream outbox");
 
   Lose(ledger.pieces.front());
@@ -154,8 +154,6 @@ TEST(StormOraclesTest, TheSwitchLeavesOutOnlyWorkflows) {
 
   EXPECT_THAT(Names(ledger),
               ElementsAre("conservation: workflow: lost", "conservation: outbox: lost"));
-  EXPECT_THAT(Names(ledger, {.judges_workflows = false}),
-              ElementsAre("conservation: outbox: lost"));
 }
 
 TEST(StormPlanTest, EachSeedHasASoundPlanThatItsTextRestores) {

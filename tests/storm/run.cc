@@ -18,7 +18,6 @@ constexpr std::string_view kUsage =
        quern_storm_run [option..] --plan 'TEXT'
   --shrink        shrinks each violation to a short story, whose plan --plan takes
   --only TEXT     leaves out the violations whose names lack this text
-  --no-workflows  leaves out the violations of workflows, which still run
   --trace         prints the plan, and each step of each piece of work
   --log           prints the logs of the nodes
   --in-process    runs the plan or the first seed without a child process, for a debugger
@@ -30,7 +29,6 @@ struct Arguments {
   std::string only;
   bool shrinks = false;
   bool in_process = false;
-  OracleOptions oracles;
   StormOptions storm;
 };
 
@@ -41,8 +39,6 @@ std::optional<Arguments> ReadArguments(const std::vector<std::string>& words) {
     const bool has_value = i + 1 < words.size();
     if (word == "--shrink") {
       arguments.shrinks = true;
-    } else if (word == "--no-workflows") {
-      arguments.oracles.judges_workflows = false;
     } else if (word == "--trace") {
       arguments.storm.trace = &std::cout;
     } else if (word == "--in-process") {
@@ -67,7 +63,7 @@ std::optional<Arguments> ReadArguments(const std::vector<std::string>& words) {
 bool RunAndReport(const Plan& plan, const Arguments& arguments) {
   if (arguments.storm.trace != nullptr) std::cout << ToText(plan);
   bool passes = true;
-  const Verdict verdict = RunAndJudge(plan, arguments.oracles, arguments.storm);
+  const Verdict verdict = RunAndJudge(plan, arguments.storm);
   for (const Violation& violation : verdict.violations) {
     if (violation.name.find(arguments.only) == std::string::npos) continue;
     passes = false;
@@ -90,7 +86,7 @@ int Main(const std::vector<std::string>& words) {
   const int first = numbers.empty() ? 1 : numbers[0];
   if (arguments->in_process) {
     const Ledger ledger = RunStorm(arguments->plan.value_or(ChoosePlan(first)), arguments->storm);
-    return Judge(ledger, arguments->oracles).empty() ? 0 : 1;
+    return Judge(ledger).empty() ? 0 : 1;
   }
   if (arguments->plan) return RunAndReport(*arguments->plan, *arguments) ? 0 : 1;
   const int count = numbers.size() < 2 ? 1 : numbers[1];

@@ -14,8 +14,6 @@
 
 namespace quern::storm::service_storm_test {
 
-constexpr OracleOptions kOracles = {.judges_workflows = false};
-
 // Together they take about two minutes of one core.
 constexpr int kBatches = 8;
 constexpr int kSeedsPerBatch = 40;
@@ -28,7 +26,7 @@ TEST_P(ServiceStormTest, AcceptedWorkGetsDoneAndTroubleStaysWhereItStarts) {
   for (int seed = first; seed < first + Rounds(kSeedsPerBatch, 3); ++seed) {
     const Plan plan = ChoosePlan(seed);
 
-    for (const Violation& violation : RunAndJudge(plan, kOracles).violations) {
+    for (const Violation& violation : RunAndJudge(plan).violations) {
       // Shrinking takes dozens of runs, so only the first violation gets its story.
       ADD_FAILURE() << "seed " << seed << ": " << violation.name << "\n"
                     << (HasFailure() ? violation.example : ShortStory(plan, violation));

@@ -12,8 +12,8 @@ namespace quern::storm {
 namespace {
 
 // Each field ends with a zero byte.
-std::string Encode(Ledger ledger, const OracleOptions& oracles) {
-  const std::vector<Violation> violations = Judge(ledger, oracles);
+std::string Encode(Ledger ledger) {
+  const std::vector<Violation> violations = Judge(ledger);
   std::ostringstream out;
   std::ranges::stable_sort(ledger.troubles, {}, &Trouble::from);
   for (const Trouble& trouble : ledger.troubles) out << "  " << Describe(trouble) << "\n";
@@ -61,8 +61,8 @@ std::optional<std::string> InChildProcess(const std::function<std::string()>& wo
   return status == 0 ? std::optional(bytes) : std::nullopt;
 }
 
-Verdict RunAndJudge(const Plan& plan, const OracleOptions& oracles, const StormOptions& options) {
-  const auto bytes = InChildProcess([&] { return Encode(RunStorm(plan, options), oracles); });
+Verdict RunAndJudge(const Plan& plan, const StormOptions& options) {
+  const auto bytes = InChildProcess([&] { return Encode(RunStorm(plan, options)); });
   if (bytes) return Decode(*bytes);
   return {.violations = {{"recovery: cluster: the process dies", "see standard error", {}, 1}}};
 }

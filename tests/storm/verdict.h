@@ -20,8 +20,7 @@ struct Verdict {
 };
 
 // A run that ends its process is a violation, too.
-Verdict RunAndJudge(const Plan& plan, const OracleOptions& oracles = {},
-                    const StormOptions& options = {});
+Verdict RunAndJudge(const Plan& plan, const StormOptions& options = {});
 
 // Returns what `work` returns in a child process, or nothing if that dies. The caller has one thread.
 std::optional<std::string> InChildProcess(const std::function<std::string()>& work);

@@ -481,7 +481,10 @@ void Channels::Pause(PeerQueue& queue) {
     EnsureSession(queue);
     if (queue.probes_left.value_or(0) == 0) return;
     --*queue.probes_left;
-    RouteOrDial(queue, kUserLane);
+    // The process may have connected from its side while the last dial was failing.
+    if (RouteOrDial(queue, kUserLane) == nullptr) return;
+    queue.probes_left.reset();
+    queue.SetMissing(false);
   }));
 }
 
