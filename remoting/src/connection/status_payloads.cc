@@ -9,18 +9,24 @@
 #include <absl/strings/cord.h>
 
 #include "connection/status_limits.h"
+#include "quern/runtime/internal/provider_error.h"
 #include "quern/support/cause.h"
 
 namespace quern::remoting {
 namespace {
+
+// Returns true for the mark of a provider's error, and for the quote of its body.
+bool IsOfProvider(std::string_view name) {
+  return name.starts_with(quern::internal::kProviderPayload);
+}
 
 // Chooses the payloads of one status that may pass between nodes.
 class PayloadBudget {
  public:
   bool Admit(std::string_view name, size_t value_bytes) {
     const size_t bytes = bytes_ + name.size() + value_bytes;
-    if (name.starts_with("quern.") || count_ == limits::kStatusPayloadsMax ||
-        bytes > limits::kStatusPayloadBytesMax) {
+    if ((name.starts_with("quern.") && !IsOfProvider(name)) ||
+        count_ == limits::kStatusPayloadsMax || bytes > limits::kStatusPayloadBytesMax) {
       return false;
     }
     ++count_;
@@ -42,8 +48,11 @@ Payloads PayloadsOf(const Status& status) {
   });
   Payloads payloads;
   PayloadBudget budget;
-  for (const auto& [name, value] : sorted) {
-    if (budget.Admit(name, value.size())) payloads.emplace_back(name, std::string(value));
+  for (const bool of_provider : {true, false}) {  // no other payload may displace the mark
+    for (const auto& [name, value] : sorted) {
+      if (IsOfProvider(name) == of_provider && budget.Admit(name, value.size()))
+        payloads.emplace_back(name, std::string(value));
+    }
   }
   if (std::string causes = support::CausesToWire(status); !causes.empty()) {
     payloads.emplace_back(quern::internal::kCausePayload, std::move(causes));

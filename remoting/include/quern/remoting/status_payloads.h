@@ -1,7 +1,8 @@
 // Carries the payloads of a status to another node. An older node skips them.
 //
 // Payloads whose names begin with "quern." are the runtime's marks for its own process. They are
-// neither sent nor accepted, except for "quern.cause", which does not count towards the limits.
+// neither sent nor accepted, except for "quern.cause", which does not count towards the limits,
+// and for those of a provider's error, which come first.
 //
 // Pure functions.
 
