@@ -328,6 +328,7 @@ EXCEPTIONS = (
     Exception_("callback guard", "gossip/src/messaging/callback_gate.h", "it schedules a handler, and a public header names the class"),
     Exception_("JSON escaping", "node/src/options/shown_text.cc", "escapes for a terminal and for TOML"),
     Exception_("JSON escaping", "tools/output/text.cc", "it escapes the characters that control a terminal"),
+    Exception_("error text", "http/src/service/answers.cc", "a program's own error may quote a provider's, and then lacks its mark"),
     Exception_("error text", "web/src/base/protobuf_versions.h", "protobuf's texts enter here"),
     Exception_("error text", "cluster/providers/etcd/src/etcd_error.cc", "etcd's texts enter here"),
     Exception_("error text", "admin/src/cluster/peer_calls.cc", "it shortens the text for display"),

@@ -6,12 +6,15 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/cord.h>
+#include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
 
 #include "base/text.h"
 #include "http/http_rules.h"
 #include "quern/admin/limits.h"
+#include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/json_text.h"
+#include "quern/runtime/internal/provider_error.h"
 #include "quern/support/url.h"
 #include "service/route.h"
 
@@ -21,6 +24,20 @@ namespace {
 // Proxies and clients repeat a request after 503, which therefore only says that no handler has run.
 unsigned StatusOfError(const Status& error) {
   return IsHandlerError(error) && absl::IsUnavailable(error) ? 502 : HttpStatusOf(error.code());
+}
+
+// Keeps only what decides about a retry. A code such as PERMISSION_DENIED would blame the client.
+Status WithoutProvider(const Status& error) {
+  using enum absl::StatusCode;
+  Status plain(kFailedPrecondition, "a call of another service has failed");
+  if (error.code() == kUnavailable || error.code() == kResourceExhausted) {
+    plain = {kUnavailable, "another service is unavailable"};
+  } else if (error.code() == kDeadlineExceeded || error.code() == kCancelled ||
+             error.code() == kOutOfRange || error.code() == kUnknown) {
+    plain = {kDeadlineExceeded, "the outcome of a call of another service is unknown"};
+  }
+  if (error.code() == plain.code()) plain = WithReason(std::move(plain), ReasonOf(error));
+  return internal::WithCausesOf(std::move(plain), error);
 }
 
 // RFC 9110, 5.6.2
@@ -54,6 +71,12 @@ std::string SetCookieOf(const HttpCookie& cookie) {
 
 }  // namespace
 
+// A text can also quote such an error with its payloads, as that of an exception from value() does.
+bool IsProviderError(const Status& error) {
+  return error.GetPayload(internal::kProviderPayload).has_value() ||
+         absl::StrContains(error.message(), absl::StrCat("[", internal::kProviderPayload));
+}
+
 HttpResponse ErrorAnswer(const Status& error, unsigned status) {
   HttpResponse response{.status = status != 0 ? status : StatusOfError(error),
                         .content_type = kJsonType,
@@ -78,6 +101,10 @@ HttpResponse ErrorAnswer(const Status& error, unsigned status) {
     response.headers.emplace_back("Retry-After", "1");
   }
   return response;
+}
+
+HttpResponse ProviderErrorAnswer(const Status& error) {
+  return ErrorAnswer(WithoutProvider(error), 502);
 }
 
 HttpResponse RefusalAnswer(unsigned status, const std::string& why) {

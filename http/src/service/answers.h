@@ -16,6 +16,11 @@ inline constexpr char kProtobufType[] = "application/x-protobuf";
 // Returns an error as JSON. `status` replaces the one that its code has, unless it is 0.
 HttpResponse ErrorAnswer(const Status& error, unsigned status = 0);
 
+// Returns true for an error of Fetch() or of its response, whose text is not for clients.
+bool IsProviderError(const Status& error);
+// Returns 502, with a code that tells a refusal, a transient failure and an unknown outcome apart.
+HttpResponse ProviderErrorAnswer(const Status& error);
+
 // Implements HttpServerOptions::refusal.
 HttpResponse RefusalAnswer(unsigned status, const std::string& why);
 

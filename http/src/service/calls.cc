@@ -43,6 +43,7 @@ Calls::Calls(System& system, HttpLoop& loop, const PortBudgets& budgets)
     : system_(system),
       loop_(loop),
       budgets_(budgets),
+      provider_errors_(system.logger(), system.clock()),
       replies_(new Replies{{loop, [this](Reply& reply) { End(reply); }}, budgets.buffers}) {}
 
 Calls::~Calls() {
@@ -223,7 +224,7 @@ void Calls::End(Reply& reply) {
 }
 
 HttpResponse Calls::ResponseOf(const Open& call, Reply& reply) {
-  if (!reply.status.ok()) return ErrorAnswer(reply.status);
+  if (!reply.status.ok()) return ResponseOfError(call, reply.status);
   if (reply.of_function != nullptr) {
     StatusOr<HttpResponse> response =
         FunctionAnswer(std::move(*reply.of_function), call.own->options());
@@ -239,6 +240,13 @@ HttpResponse Calls::ResponseOf(const Open& call, Reply& reply) {
   const int status = call.own == nullptr ? 0 : call.own->options().status;
   if (status != 0 && response.status < 300) response.status = static_cast<unsigned>(status);
   return response;
+}
+
+HttpResponse Calls::ResponseOfError(const Open& call, const Status& error) {
+  if (!IsProviderError(error)) return ErrorAnswer(error);
+  provider_errors_.Log(call.message != nullptr ? call.message->name : *call.own->part->route,
+                       error);
+  return ProviderErrorAnswer(error);
 }
 
 // A call reserves room for the largest recent reply of its type, so that it is refused before it runs.

@@ -18,6 +18,7 @@
 #include "quern/runtime/network_inbox.h"
 #include "service/call_request.h"
 #include "service/port_budgets.h"
+#include "service/provider_error_log.h"
 #include "service/route_actor.h"
 #include "service/server_inbox.h"
 
@@ -84,6 +85,7 @@ class Calls {
   Status Run(const CallRequest& request, std::shared_ptr<RouteJob> job, Key key, Open& call);
   void End(Reply& reply);
   HttpResponse ResponseOf(const Open& call, Reply& reply);
+  HttpResponse ResponseOfError(const Open& call, const Status& error);
   void NoteReplySize(const Open& call, size_t size);
   bool MayWarn();
   void Expire();
@@ -92,6 +94,7 @@ class Calls {
   System& system_;
   HttpLoop& loop_;
   const PortBudgets& budgets_;
+  ProviderErrorLog provider_errors_;
   const std::shared_ptr<Replies> replies_;
   std::unique_ptr<NetworkInbox> pooled_memory_;  // gives this thread the blocks of a worker
   std::map<Key, Open> open_;

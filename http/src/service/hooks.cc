@@ -4,6 +4,8 @@
 
 #include "quern/admin/http_limits.h"
 #include "quern/runtime/internal/guarded_call.h"
+#include "quern/runtime/system.h"
+#include "service/answers.h"
 
 namespace quern::admin {
 
@@ -11,6 +13,7 @@ Hooks::Hooks(System& system, const HttpOptions& options, Logger& logger)
     : system_(system),
       options_(options),
       logger_(logger),
+      provider_errors_(logger, system.clock()),
       requests_({.name = "quern-http-hook", .threads_max = kHttpHookThreadsMax}),
       rechecks_({.name = "quern-http-hook", .threads_max = kHttpHookThreadsMax}) {}
 
@@ -23,8 +26,11 @@ StatusOr<std::string> Hooks::Ask(const HttpCall& call) const {
   if (caller.ok()) return caller->empty() ? call.caller : *caller;
   // The call has not run, whatever the hook has asked.
   const Status& why = caller.status();
-  return Status(absl::IsDeadlineExceeded(why) ? absl::StatusCode::kUnavailable : why.code(),
-                why.message());
+  const auto code = absl::IsDeadlineExceeded(why) ? absl::StatusCode::kUnavailable : why.code();
+  if (!IsProviderError(why)) return Status(code, why.message());
+  // The code stays, because the provider may have judged the client's credentials.
+  provider_errors_.Log("http.authenticate", why);
+  return Status(code, "another service has not confirmed the authentication");
 }
 
 void Hooks::Run(const Route& route, HttpCall call, bool is_recheck, const Done& done) {

@@ -9,6 +9,7 @@
 
 #include "base/thread_pool.h"
 #include "quern/runtime/logger.h"
+#include "service/provider_error_log.h"
 #include "service/route.h"
 
 namespace quern::admin {
@@ -30,6 +31,7 @@ class Hooks {
   System& system_;
   const HttpOptions& options_;
   Logger& logger_;
+  mutable ProviderErrorLog provider_errors_;
   ThreadPool requests_;
   ThreadPool rechecks_;
 };
