@@ -13,7 +13,7 @@ endif()
 set(suites support runtime runtime/scheduler telemetry examples samples bench compile_fail package docs)
 if(TARGET quern_control_plane_nats)  # some tests of clusters need it, too
   list(APPEND suites remoting tools cluster cluster/nats cluster/etcd cluster/membership datacenter simulation integration compat node admin
-       postgres http keys history releases record service_metrics python shop transactions storm)
+       postgres http fetch keys history releases record service_metrics python shop transactions storm)
 endif()
 if(TARGET quern_control_plane_nats)
   list(APPEND suites dashboard deploy)

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/cord.h>
 #include <absl/strings/escaping.h>
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
@@ -10,6 +11,7 @@
 #include "quern/runtime/internal/await_result.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/handler_access.h"
+#include "quern/runtime/internal/provider_error.h"
 #include "quern/runtime/internal/runtime_waits.h"
 #include "quern/runtime/retry_after.h"
 #include "quern/runtime/system.h"
@@ -43,12 +45,12 @@ std::string TakeText(char* text) {
   return text == nullptr ? "" : text;
 }
 
-// Adds the query to the URL, and returns its host.
-StatusOr<std::string> CompleteUrl(FetchRequest& request) {
+// Adds the query to the URL, and returns its origin.
+StatusOr<fetch::Origin> CompleteUrl(FetchRequest& request) {
   const std::unique_ptr<CURLU, void (*)(CURLU*)> url(curl_url(), curl_url_cleanup);
   const auto part = [&](CURLUPart which) {
     char* text = nullptr;
-    curl_url_get(url.get(), which, &text, 0);
+    curl_url_get(url.get(), which, &text, which == CURLUPART_PORT ? CURLU_DEFAULT_PORT : 0);
     return TakeText(text);
   };
   const auto escaped = [](const std::string& text) {
@@ -68,7 +70,9 @@ StatusOr<std::string> CompleteUrl(FetchRequest& request) {
       return absl::InvalidArgumentError("fetch: the query is too long");
   }
   request.url = part(CURLUPART_URL);
-  return part(CURLUPART_HOST);
+  const std::string host = absl::AsciiStrToLower(part(CURLUPART_HOST));
+  return fetch::Origin{
+      host, absl::StrCat(part(CURLUPART_SCHEME), "://", host, ":", part(CURLUPART_PORT))};
 }
 
 Status CompleteHeaders(FetchRequest& request) {
@@ -99,7 +103,8 @@ Duration ParseRetryAfter(const std::string& text, WallTime now) {
   return std::chrono::seconds(std::clamp<int64_t>(seconds, 0, kRetryAfterSecondsMax));
 }
 
-StatusOr<FetchResponse> Send(System& system, FetchRequest request, Time deadline) {
+StatusOr<FetchResponse> Send(System& system, FetchRequest request, const fetch::Origin& origin,
+                             Time deadline) {
   auto& loop = system.Service<fetch::TransferLoop>();
   request.timeout = deadline - system.clock().Now();
   if (request.timeout <= Duration::zero())
@@ -110,7 +115,7 @@ StatusOr<FetchResponse> Send(System& system, FetchRequest request, Time deadline
   auto waited =
       internal::AwaitResult<StatusOr<std::optional<Result>>>(system, deadline, [&](auto done) {
         const auto end = [done](Result result) { done(std::optional<Result>(std::move(result))); };
-        transfer = std::make_shared<fetch::Transfer>(std::move(request), end);
+        transfer = std::make_shared<fetch::Transfer>(std::move(request), origin, end);
         if (Status added = loop.Add(transfer); !added.ok()) end(added);
       });
   if (waited.ok()) return **std::move(waited);
@@ -121,6 +126,11 @@ StatusOr<FetchResponse> Send(System& system, FetchRequest request, Time deadline
   return is_unsent ? absl::UnavailableError("no connection was ready in time")
                    : absl::DeadlineExceededError(
                          "the outcome is unknown: no response has arrived in time");
+}
+
+Status AsProviderError(Status error, int http_status) {
+  error.SetPayload(internal::kProviderPayload, absl::Cord(absl::StrCat(http_status)));
+  return error;
 }
 
 absl::StatusCode CodeOf(const FetchResponse& response) {
@@ -142,10 +152,13 @@ std::string_view FetchResponse::Header(std::string_view name) const {
 
 Status FetchResponse::ToStatus() const {
   if (status / 100 == 2) return absl::OkStatus();
-  const std::string quote = absl::CHexEscape(body.substr(0, kQuotedBodyBytesMax));
-  return WithRetryAfter(
-      {CodeOf(*this), absl::StrCat("HTTP status ", status, quote.empty() ? "" : ": ", quote)},
-      retry_after);
+  Status error = AsProviderError({CodeOf(*this), absl::StrCat("HTTP status ", status)}, status);
+  // A handler may copy the message into an error without the mark, so the body stays out of it.
+  if (!body.empty()) {
+    error.SetPayload(absl::StrCat(internal::kProviderPayload, "_body"),
+                     absl::Cord(body.substr(0, kQuotedBodyBytesMax)));
+  }
+  return WithRetryAfter(std::move(error), retry_after);
 }
 
 StatusOr<FetchResponse> Fetch(FetchRequest request) {
@@ -162,20 +175,22 @@ StatusOr<FetchResponse> Fetch(System& system, FetchRequest request) {
         "fetch: the method must be one word, and the timeout positive");
   const Time deadline =
       std::min(TimeAfter(system.clock().Now(), request.timeout), internal::DeadlineOfCaller());
-  const StatusOr<std::string> host = CompleteUrl(request);
-  if (!host.ok()) return host.status();
+  const StatusOr<fetch::Origin> origin = CompleteUrl(request);
+  if (!origin.ok()) return origin.status();
   Span span(system, request.method, {.kind = SpanKind::kClient});
-  span.Set({"server.address", *host});
+  span.Set({"server.address", origin->host});
   Status ready = CompleteHeaders(request);
   const internal::RuntimeWaits* const waits = internal::WaitsOfCaller();
   if (ready.ok() && waits != nullptr) ready = waits->await_saves();
   StatusOr<FetchResponse> response =
-      ready.ok() ? Send(system, std::move(request), deadline) : ready;
+      ready.ok() ? Send(system, std::move(request), *origin, deadline) : ready;
   const Status& status = response.status();
   if (ready.ok()) internal::NoteEffectIfOk(absl::IsUnavailable(status) ? status : Status());
   span.SetStatus(status);
-  if (!status.ok())
-    return internal::Reworded(status, absl::StrCat("fetch from ", *host, ": ", status.message()));
+  if (!status.ok()) {
+    const std::string text = absl::StrCat("fetch from ", origin->host, ": ", status.message());
+    return AsProviderError(internal::Reworded(status, text), 0);
+  }
   span.Set({"http.response.status_code", response->status});
   if (const std::string pause(response->Header("retry-after")); !pause.empty())
     response->retry_after = ParseRetryAfter(pause, system.clock().WallNow());

@@ -1,57 +1,75 @@
-// A Transfer is one request with its handle of libcurl. It belongs to the thread of its TransferLoop, except
-// for its construction and Abandon().
+// A Transfer is one call of Fetch(), which may need several attempts. It knows whether its request may
+// have run. It belongs to the thread of its TransferLoop, except for its construction and Abandon().
 
 #ifndef QUERN_RUNTIME_PROVIDERS_CURL_SRC_TRANSFER_H_
 #define QUERN_RUNTIME_PROVIDERS_CURL_SRC_TRANSFER_H_
 
-#include <curl/curl.h>
-
 #include <atomic>
 #include <functional>
-#include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "quern/fetch.h"
 #include "quern/runtime/outside_work.h"
+#include "quern/support/backoff.h"
 
 namespace quern::fetch {
+
+struct Origin {
+  std::string host;  // an IPv6 address has brackets
+  std::string url;   // the scheme, the host and the port, in lower case
+};
 
 class Transfer {
  public:
   using Done = std::function<void(StatusOr<FetchResponse>)>;
 
-  Transfer(FetchRequest request, Done done)
-      : request_(std::move(request)), done_(std::move(done)) {}
+  Transfer(FetchRequest request, Origin origin, Done done);
 
-  // Returns the handle, or null if libcurl lacks memory.
-  CURL* Open(const FetchOptions& options);
-  CURL* handle() const { return handle_.get(); }
-  // Frees the handle, and calls the callback. Call it once.
-  void End(CURLcode code);
+  const FetchRequest& request() const { return request_; }
+  const Origin& origin() const { return origin_; }
+  // Returns real time, also in a test with virtual time.
+  Duration TimeLeft() const { return deadline_ - SystemClock().Now(); }
+  // Returns true for GET and HEAD, which may run twice.
+  bool is_safe() const { return request_.method == "GET" || request_.method == "HEAD"; }
 
-  // Keeps the request from being sent. Returns false if it is too late for that.
+  // Notes that the request is about to be sent. Returns false if it was abandoned.
+  bool BeginSend();
+  // Notes that the last send is guaranteed not to have run.
+  void TakeBack();
+  // Returns the number of sends that may have run.
+  int sends() const { return sends_; }
+  // Keeps the request from being sent. Returns false if it may have run.
   bool Abandon() { return stage_.exchange(Stage::kAbandoned) == Stage::kUnsent; }
+
+  // Returns false if the server has refused the request too often.
+  bool NoteRefusal();
+  Duration NextPause() { return pauses_.Next(); }
+
+  // The first lookup is shared with other transfers. A further one is that of a SOCKS proxy's target.
+  void NoteLookup() { has_looked_up_ = true; }
+  bool has_looked_up() const { return has_looked_up_; }
+
+  // Returns DEADLINE_EXCEEDED if the request may have run, or else UNAVAILABLE.
+  Status Failure(std::string_view why) const;
+  // Calls the callback, unless the transfer has ended.
+  void End(StatusOr<FetchResponse> result);
+  bool has_ended() const { return !outside_.has_value(); }
 
  private:
   enum class Stage : uint8_t { kUnsent, kSent, kAbandoned };
 
-  static int BeforeRequest(void* self, char*, char*, int, int);
-  static size_t OnHeader(char* data, size_t, size_t size, void* self);
-  static size_t OnBody(char* data, size_t, size_t size, void* self);
-
-  bool AddHeader(const std::string& line);
-  Status ErrorOf(CURLcode code) const;
-
   const FetchRequest request_;
-  Done done_;
+  const Origin origin_;
+  const Time deadline_;
+  const Done done_;
   std::optional<OutsideWork> outside_{std::in_place};
   std::atomic<Stage> stage_{Stage::kUnsent};
-  FetchResponse response_;
-  size_t header_bytes_ = 0;
-  Status refusal_;  // by a callback
-  char error_[CURL_ERROR_SIZE] = {};
-  std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers_{nullptr, curl_slist_free_all};
-  std::unique_ptr<CURL, void (*)(CURL*)> handle_{nullptr, curl_easy_cleanup};
+  int sends_ = 0;
+  int refusals_ = 0;
+  bool has_looked_up_ = false;
+  support::Backoff pauses_{std::chrono::milliseconds(1), std::chrono::milliseconds(100)};
 };
 
 }  // namespace quern::fetch

@@ -8,6 +8,7 @@
 #include <csignal>
 #include <utility>
 
+#include "fetch_limits.h"
 #include "quern/runtime/internal/start_thread.h"
 
 namespace quern::fetch {
@@ -52,7 +53,12 @@ void TransferLoop::Stop() {
 }
 
 Status TransferLoop::Start() {
-  static const CURLcode initialised = curl_global_init(CURL_GLOBAL_DEFAULT);
+  static const CURLcode initialised = [] {
+    const CURLcode code = curl_global_init(CURL_GLOBAL_DEFAULT);
+    if (code == CURLE_OK) StreamTrace::Enable();
+    return code;
+  }();
+  final_options_ = options_;
   epoll_ = internal::Fd(epoll_create1(EPOLL_CLOEXEC));
   changed_ = internal::Fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   multi_.reset(initialised == CURLE_OK ? curl_multi_init() : nullptr);
@@ -96,30 +102,41 @@ void TransferLoop::Run() {
   sigemptyset(&pipe);
   sigaddset(&pipe, SIGPIPE);
   pthread_sigmask(SIG_BLOCK, &pipe, nullptr);
-  std::array<epoll_event, 256> events{};
-  for (bool is_open = true; is_open;) {
-    const Duration left =
-        std::clamp<Duration>(timer_ - SystemClock().Now(), {}, std::chrono::hours(1));
-    const int count =
-        epoll_wait(epoll_.get(), events.data(), events.size(),
-                   static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(left).count()));
-    for (int i = 0; i < count; ++i) {
-      if (events[i].data.fd == changed_.get()) {
-        is_open = TakeChanges();
-        continue;
-      }
-      Act(events[i].data.fd, ((events[i].events & ~EPOLLOUT) != 0 ? CURL_CSELECT_IN : 0) |
-                                 ((events[i].events & EPOLLOUT) != 0 ? CURL_CSELECT_OUT : 0));
-    }
-    if (timer_ > SystemClock().Now()) continue;
-    timer_ = kNever;
-    Act(CURL_SOCKET_TIMEOUT, 0);
-    // libcurl does not repeat a time that it has announced, even if that call came a moment too early.
-    if (long next = -1; curl_multi_timeout(multi_.get(), &next) == CURLM_OK)
-      OnTimer(nullptr, next, this);
-  }
-  while (!running_.empty()) End(running_.begin()->first, CURLE_ABORTED_BY_CALLBACK);
+  lookups_.emplace(multi_.get(), *final_options_);
+  while (Turn()) connections_.Sweep();
+  constexpr std::string_view kStopped = "the system has stopped";
+  while (!attempts_.empty()) GiveUp(auto(attempts_.begin()->second->transfer()), kStopped);
+  for (const auto& [until, transfer] : std::exchange(wakes_, {})) GiveUp(transfer, kStopped);
+  lookups_.reset();
+  connections_.Sweep();
   multi_.reset();
+}
+
+bool TransferLoop::Turn() {
+  const Time due = std::min(timer_, wakes_.empty() ? kNever : wakes_.begin()->first);
+  const Duration left = std::clamp<Duration>(due - SystemClock().Now(), {}, std::chrono::hours(1));
+  std::array<epoll_event, 256> events;
+  const int count =
+      epoll_wait(epoll_.get(), events.data(), events.size(),
+                 static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(left).count()));
+  for (int i = 0; i < count; ++i) {
+    if (events[i].data.fd == changed_.get()) {
+      if (!TakeChanges()) return false;
+      continue;
+    }
+    // Without events, libcurl polls the socket itself. So it reads an early response that has
+    // arrived since, and does not lose it by a write that fails.
+    Act(events[i].data.fd, (events[i].events & EPOLLOUT) != 0 ? 0 : CURL_CSELECT_IN);
+  }
+  while (!wakes_.empty() && wakes_.begin()->first <= SystemClock().Now())
+    Wake(wakes_.extract(wakes_.begin()).mapped());
+  if (timer_ > SystemClock().Now()) return true;
+  timer_ = kNever;
+  Act(CURL_SOCKET_TIMEOUT, 0);
+  // libcurl does not repeat a time that it has announced, even if that call came a moment too early.
+  if (long next = -1; curl_multi_timeout(multi_.get(), &next) == CURLM_OK)
+    OnTimer(nullptr, next, this);
+  return true;
 }
 
 bool TransferLoop::TakeChanges() {
@@ -128,34 +145,84 @@ bool TransferLoop::TakeChanges() {
   absl::ReleasableMutexLock lock(&mutex_);
   const Transfers added = std::exchange(added_, {});
   const Transfers removed = std::exchange(removed_, {});
-  const FetchOptions& options = *options_;  // they no longer change
   const bool is_open = !is_stopped_;
   lock.Release();
-  for (const std::shared_ptr<Transfer>& transfer : added) {
-    CURL* const handle = transfer->Open(options);
-    if (handle != nullptr && curl_multi_add_handle(multi_.get(), handle) == CURLM_OK) {
-      running_.emplace(handle, transfer);
-    } else {
-      transfer->End(CURLE_FAILED_INIT);
-    }
-  }
-  for (const std::shared_ptr<Transfer>& transfer : removed)
-    End(transfer->handle(), CURLE_ABORTED_BY_CALLBACK);
+  for (const auto& transfer : removed) GiveUp(transfer, "the caller has given up");
+  for (const auto& transfer : added) BeginAttempt(transfer);
   return is_open;
 }
 
 void TransferLoop::Act(curl_socket_t socket, int events) {
   int left = 0;
   curl_multi_socket_action(multi_.get(), socket, events, &left);
-  while (const CURLMsg* const ended = curl_multi_info_read(multi_.get(), &left))
-    End(ended->easy_handle, ended->data.result);
+  while (const CURLMsg* const ended = curl_multi_info_read(multi_.get(), &left)) {
+    if (attempts_.contains(ended->easy_handle)) {
+      EndAttempt(ended->easy_handle, ended->data.result);
+      continue;
+    }
+    for (const auto& transfer : lookups_->End(ended->easy_handle, ended->data.result)) {
+      transfer->NoteLookup();
+      BeginAttempt(transfer);
+    }
+  }
 }
 
-void TransferLoop::End(CURL* handle, CURLcode code) {
-  const auto entry = running_.extract(handle);
-  if (entry.empty()) return;
+void TransferLoop::BeginAttempt(const std::shared_ptr<Transfer>& transfer) {
+  if (transfer->has_ended()) return;
+  if (transfer->TimeLeft() <= Duration::zero())
+    return transfer->End(transfer->Failure("no connection was ready in time"));
+  auto attempt = std::make_unique<Attempt>(
+      transfer, *final_options_, CaFileFor(transfer->origin()), connections_,
+      [this, transfer] { WakeAfter(kFetchUploadPatience, transfer); });
+  CURL* const handle = attempt->handle();
+  if (handle == nullptr || curl_multi_add_handle(multi_.get(), handle) != CURLM_OK)
+    return transfer->End(transfer->Failure(curl_easy_strerror(CURLE_FAILED_INIT)));
+  attempts_.emplace(handle, std::move(attempt));
+  handles_.emplace(transfer.get(), handle);
+}
+
+void TransferLoop::EndAttempt(CURL* handle, CURLcode code) {
   curl_multi_remove_handle(multi_.get(), handle);
-  entry.mapped()->End(code);
+  const std::unique_ptr<Attempt> attempt = std::move(attempts_.extract(handle).mapped());
+  const std::shared_ptr<Transfer>& transfer = attempt->transfer();
+  handles_.erase(transfer.get());
+  switch (attempt->End(code)) {
+    case Attempt::Next::kNothing:
+      return;
+    case Attempt::Next::kAttempt:
+      return BeginAttempt(transfer);
+    case Attempt::Next::kPause:
+      return WakeAfter(transfer->NextPause(), transfer);
+    case Attempt::Next::kLookup:
+      return lookups_->Add(transfer);
+  }
+}
+
+void TransferLoop::WakeAfter(Duration pause, const std::shared_ptr<Transfer>& transfer) {
+  wakes_.emplace(TimeAfter(SystemClock().Now(), pause), transfer);
+}
+
+// Ends a pause, or checks an upload, which libcurl would continue until its timeout.
+void TransferLoop::Wake(const std::shared_ptr<Transfer>& transfer) {
+  const auto handle = handles_.find(transfer.get());
+  if (handle == handles_.end()) return BeginAttempt(transfer);
+  if (attempts_.at(handle->second)->IsUploadInVain())
+    return EndAttempt(handle->second, CURLE_SEND_ERROR);
+  WakeAfter(kFetchUploadPatience, transfer);
+}
+
+void TransferLoop::GiveUp(const std::shared_ptr<Transfer>& transfer, std::string_view why) {
+  transfer->End(transfer->Failure(why));
+  if (const auto handle = handles_.find(transfer.get()); handle != handles_.end())
+    return EndAttempt(handle->second, CURLE_OPERATION_TIMEDOUT);
+  lookups_->Remove(transfer);
+}
+
+const std::string& TransferLoop::CaFileFor(const Origin& origin) {
+  const std::string& own = final_options_->ca_file;
+  if (!own.empty() || !origin.url.starts_with("https:")) return own;
+  if (!cas_.has_value()) cas_.emplace(DefaultCaFiles());
+  return cas_->file();
 }
 
 }  // namespace quern::fetch

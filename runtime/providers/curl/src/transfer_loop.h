@@ -6,7 +6,11 @@
 
 #include <curl/curl.h>
 
+#include <map>
 #include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
 #include <thread>
 #include <unordered_map>
 #include <vector>
@@ -14,9 +18,13 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "attempt.h"
+#include "connections.h"
+#include "lookups.h"
 #include "quern/runtime/internal/fd.h"
 #include "quern/runtime/system_service.h"
 #include "transfer.h"
+#include "trusted_cas.h"
 
 namespace quern::fetch {
 
@@ -43,10 +51,17 @@ class TransferLoop final : public SystemService {
 
   Status Start() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Run();
+  // Waits for one round of events. Returns false after Stop().
+  bool Turn();
   // Returns false after Stop().
   bool TakeChanges();
   void Act(curl_socket_t socket, int events);
-  void End(CURL* handle, CURLcode code);
+  void BeginAttempt(const std::shared_ptr<Transfer>& transfer);
+  void EndAttempt(CURL* handle, CURLcode code);
+  void WakeAfter(Duration pause, const std::shared_ptr<Transfer>& transfer);
+  void Wake(const std::shared_ptr<Transfer>& transfer);
+  void GiveUp(const std::shared_ptr<Transfer>& transfer, std::string_view why);
+  const std::string& CaFileFor(const Origin& origin);
 
   absl::Mutex mutex_;
   std::shared_ptr<const FetchOptions> options_ ABSL_GUARDED_BY(mutex_) =
@@ -59,9 +74,16 @@ class TransferLoop final : public SystemService {
   std::thread thread_;
 
   // Only the thread uses these.
+  std::shared_ptr<const FetchOptions> final_options_;
+  std::optional<TrustedCas> cas_;
+  Connections connections_;
   std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi_{nullptr, curl_multi_cleanup};
-  std::unordered_map<CURL*, std::shared_ptr<Transfer>> running_;
-  Time timer_ = kNever;
+  // A transfer is in one of these: it waits for a lookup, has an attempt, or pauses.
+  std::optional<Lookups> lookups_;
+  std::unordered_map<CURL*, std::unique_ptr<Attempt>> attempts_;
+  std::unordered_map<const Transfer*, CURL*> handles_;
+  std::multimap<Time, std::shared_ptr<Transfer>> wakes_;  // these may have ended
+  Time timer_ = kNever;                                   // of libcurl
 };
 
 }  // namespace quern::fetch

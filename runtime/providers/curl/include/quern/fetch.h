@@ -6,7 +6,8 @@
 //   return paid->ToStatus();  // OK for 2xx
 //
 // It sends nothing until the saves that the grain has begun are stored. It follows no redirect, and sends a
-// request twice only if that is a GET or HEAD and its connection has closed without an answer. Thread-safe.
+// request again only if the server has refused it unprocessed, or if it is a GET or HEAD and its connection
+// has closed without an answer. The HTTP port hides the text of its errors from clients. Thread-safe.
 
 #ifndef QUERN_FETCH_H_
 #define QUERN_FETCH_H_
@@ -49,7 +50,8 @@ struct FetchResponse {
   // Returns the first value of a header, in any letter case, or "".
   std::string_view Header(std::string_view name) const;
 
-  // Returns OK for 2xx. Any other status is an error with the beginning of the body, and with `retry_after`.
+  // Returns OK for 2xx. Any other status is an error with `retry_after`. Its ToString() has the beginning of
+  // the body, and its message() does not.
   //   RESOURCE_EXHAUSTED   429
   //   UNAVAILABLE          408, 425, 503, and 409 with Retry-After
   //   DEADLINE_EXCEEDED    500, 502, 504 and above 511, after which the outcome is unknown
@@ -65,7 +67,7 @@ struct FetchResponse {
 };
 
 // Returns the response, whatever its status. No error quotes the path, query or password of the URL. Suspends.
-//   UNAVAILABLE          Nothing was sent: the host is unknown, or has not accepted a connection in time.
+//   UNAVAILABLE          The request has not run: it was not sent in time, or was refused unprocessed.
 //   DEADLINE_EXCEEDED    The request may have run, but no whole response has arrived.
 //   PERMISSION_DENIED    The certificate of the server is not trusted; nothing was sent.
 //   OUT_OF_RANGE         The response is too large.
