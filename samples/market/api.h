@@ -64,8 +64,19 @@ struct Checkout {
 };
 struct GetReceipt {};
 enum class Stage : uint8_t { kPaid, kRefunding, kRefunded, kNotRefunded };
+struct RequestRefund {
+  std::string reason;
+};
+struct Decide {
+  bool approved = false;
+};
+// The workflow of the refund sends these two.
+struct Settle {  // returns the decision that counts, which is the first one
+  bool approved = false;
+};
 struct MoveTo {
   Stage stage = Stage::kRefunding;
+  std::string why = {};
 };
 struct Receipt {
   std::string id;
@@ -73,18 +84,16 @@ struct Receipt {
   quern::WallTime placed;
   Stage stage = Stage::kPaid;
   int64_t cents = 0;
+  std::optional<bool> approved = {};  // empty until its refund is decided
+  std::string why = {};               // of kNotRefunded
 };
-struct OrderApi : quern::Protocol<Receipt(Checkout), Receipt(GetReceipt), Receipt(MoveTo)> {
+struct OrderApi : quern::Protocol<Receipt(Checkout), Receipt(GetReceipt), void(RequestRefund),
+                                  void(Decide), bool(Settle), Receipt(MoveTo)> {
   static constexpr std::string_view kKind = "order";
 };
 
-// refund/ID, with the id of the order
-struct RequestRefund {
-  std::string reason;
-};
-struct Decide {
-  bool approved = false;
-};
+// refund/ID, with the id of the order. A workflow accepts any start and any number of signals, so
+// customers send these to the order, which checks them and passes them on.
 struct RefundApi : quern::WorkflowApi<Receipt(RequestRefund), Decide> {
   static constexpr std::string_view kKind = "refund";
 };
@@ -97,7 +106,7 @@ struct Listing {
   int64_t available = 0;
 };
 struct ListOrders {
-  std::optional<quern::WallTime> since;  // empty: the last midnight in UTC
+  std::optional<quern::WallTime> since;  // empty: all orders
   std::string after;                     // `next` of the previous page
 };
 struct Orders {
@@ -105,7 +114,9 @@ struct Orders {
   std::string next;        // empty on the last page
   bool refundable = true;  // the page then has buttons for that
 };
-struct FrontApi : quern::Protocol<std::vector<Listing>(ListProducts), Orders(ListOrders)> {
+struct ListRefunds {};
+struct FrontApi : quern::Protocol<std::vector<Listing>(ListProducts), Orders(ListOrders),
+                                  std::vector<Receipt>(ListRefunds)> {
   static constexpr std::string_view kKind = "front";
 };
 

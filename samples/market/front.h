@@ -6,8 +6,6 @@
 
 #include <quern/query.h>
 
-#include <chrono>
-
 #include "api.h"
 #include "product.h"
 
@@ -30,11 +28,11 @@ class Front : public quern::Grain<FrontApi> {
     return listings;
   }
 
-  // Returns one page of the orders of today, the latest first.
+  // Returns one page of the orders, the latest first.
   quern::StatusOr<Orders> On(const ListOrders& list, quern::Context& context) {
-    const auto today = std::chrono::floor<std::chrono::days>(context.system().clock().WallNow());
+    const quern::WallTime since = list.since.value_or(quern::WallTime());
     const auto page = quern::Query<OrderApi, Receipt>(
-        context.system(), {.where = {{"placed", quern::Is::kAtLeast, list.since.value_or(today)}},
+        context.system(), {.where = {{"placed", quern::Is::kAtLeast, since}},
                            .order_by = "placed",
                            .descending = true,
                            .limit = kOrdersPerPage,
@@ -43,6 +41,18 @@ class Front : public quern::Grain<FrontApi> {
     Orders found{.orders = {}, .next = page->next};
     for (const auto& row : page->rows) found.orders.push_back(row.value);
     return found;
+  }
+
+  // Returns the orders whose refund is under way: the oldest 1,000.
+  quern::StatusOr<std::vector<Receipt>> On(const ListRefunds&, quern::Context& context) {
+    const auto page = quern::Query<OrderApi, Receipt>(
+        context.system(), {.where = {{"stage", quern::Is::kEqual, Stage::kRefunding}},
+                           .order_by = "placed",
+                           .limit = quern::kQueryLimitMax});
+    if (!page.ok()) return page.status();
+    std::vector<Receipt> orders;
+    for (const auto& row : page->rows) orders.push_back(row.value);
+    return orders;
   }
 };
 

@@ -26,7 +26,7 @@ inline std::vector<quern::HostedKind> Kinds(const std::string& provider) {
           {.keep_replies = kRetryWindow, .keep_events = true, .transactional = true}),
       quern::KindOf<Order>({.placement = global, .keep_replies = kRetryWindow, .keep_json = true}),
       quern::KindOf<Front>({.stateless_workers = 8}),
-      quern::WorkflowKind<Refund>({}, provider),
+      quern::WorkflowKind<Refund>({.version = 2}, provider),
       quern::SchedulesKind()};  // schedules wake the workflows
 }
 

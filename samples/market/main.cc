@@ -9,16 +9,32 @@
 #include "page.h"  // the build makes it from page.html
 #include "provider.h"
 
+// Passes a message to the order that the query names by ?key=.
+template <typename Message>
+quern::StatusOr<quern::HttpReply> PassToOrder(const quern::HttpCall& call,
+                                              quern::Context& context) {
+  const auto message = quern::FromJson<Message>(call.body.empty() ? "{}" : call.body);
+  if (!message.ok()) return message.status();
+  const quern::Status done = context.Grain<market::OrderApi>(call.Parameter("key")).Ask(*message);
+  if (!done.ok()) return done;
+  return quern::HttpReply{.status = 204};
+}
+
 int main(int argc, char** argv) {
   using namespace market;
   quern::ClusterNodeOptions options{.cluster = "market", .data = "market-data"};
   options.http.listen = "8080";
-  options.http.expose = {quern::Expose<WalletApi, Deposit, GetStatement>(),
-                         quern::Expose<OrderApi, Checkout, GetReceipt>(),
-                         quern::Expose<RefundApi>(),
-                         quern::Expose<FrontApi, ListProducts, ListOrders>(),
-                         quern::ExposeTopics<Changed>(kChanges),
-                         quern::ExposeFile("/", kPage)};
+  options.http.expose = {
+      quern::Expose<WalletApi, Deposit, GetStatement>(),
+      quern::Expose<OrderApi, Checkout, GetReceipt, RequestRefund, Decide>(),
+      quern::Expose<RefundApi, quern::AwaitResult>(),
+      // The paths of the refund lead to its order, which checks these calls.
+      quern::ExposeRoute<OrderApi, RequestRefund>("POST /v1/refund/{key}/RequestRefund"),
+      quern::ExposeRoute<OrderApi, Decide>("POST /v1/refund/{key}/Decide"),
+      quern::ExposeRoute("POST /v1/refund/RequestRefund", PassToOrder<RequestRefund>),
+      quern::ExposeRoute("POST /v1/refund/Decide", PassToOrder<Decide>),
+      quern::Expose<FrontApi, ListProducts, ListOrders, ListRefunds>(),
+      quern::ExposeTopics<Changed>(kChanges), quern::ExposeFile("/", kPage)};
   std::string url;
   options = quern::Configure(argc, argv, options,
                              {.flags = {{"provider", &url, "The URL that pays refunds"}}});

@@ -5,18 +5,23 @@
 
 #include <chrono>
 #include <set>
+#include <utility>
 
 #include "kinds.h"
 
 namespace market {
 namespace {
 
-using namespace std::chrono_literals;
+using namespace std::literals;
+using quern::WorkflowPhase;
+
+constexpr char kProvider[] = "https://provider.example";
 
 // Alice has 1,000 cents. There are five teas for 100 cents each, and one pot for 900.
 class SmallShop {
  public:
-  SmallShop() {
+  explicit SmallShop(std::vector<quern::HostedKind> first = Kinds(kProvider))
+      : kinds(std::move(first)) {
     EXPECT_TRUE(Grain<ProductApi>("tea").Ask(Offer{.cents = 100, .count = 5}).ok());
     EXPECT_TRUE(Grain<ProductApi>("pot").Ask(Offer{.cents = 900, .count = 1}).ok());
     EXPECT_TRUE(Grain<WalletApi>("alice").Ask(Deposit{1000}).ok());
@@ -28,10 +33,34 @@ class SmallShop {
   }
 
   quern::Status Buy(const std::map<std::string, int64_t>& items) {
-    return Grain<OrderApi>("1").Ask(Checkout{"alice", items}).status();
+    return order().Ask(Checkout{"alice", items}).status();
   }
 
-  Stage StageOfOrder() { return Grain<OrderApi>("1").Ask(GetReceipt{}).value().stage; }
+  quern::Ref<OrderApi> order() { return Grain<OrderApi>("1"); }
+  quern::Ref<RefundApi> refund() { return Grain<RefundApi>("1"); }
+  Stage StageOfOrder() { return order().Ask(GetReceipt{}).value().stage; }
+
+  void BuyAndRequestRefund() {
+    EXPECT_EQ(Buy({{"tea", 2}}), absl::OkStatus());
+    EXPECT_EQ(order().Ask(RequestRefund{}), absl::OkStatus());
+    cluster.RunFor(1s);
+  }
+
+  // Returns the phase in which the refund ends, and the reason that its order shows.
+  std::pair<WorkflowPhase, std::string> Outcome() {
+    cluster.RunFor(1min);
+    return {refund().Ask(quern::DescribeWorkflow{}).value().phase,
+            order().Ask(GetReceipt{}).value().why};
+  }
+
+  void RestartAll() {
+    for (int node = 0; node < cluster.size(); ++node) cluster.Restart(node);
+  }
+
+  void Skip(std::chrono::hours time) {
+    for (int node = 0; node < cluster.size(); ++node) cluster.ShiftWallClock(node, time);
+    cluster.RunFor(1min);
+  }
 
   std::string Books() {
     std::string books = std::to_string(Grain<WalletApi>("alice").Ask(GetStatement{}).value().cents);
@@ -47,14 +76,15 @@ class SmallShop {
       payments.insert(request.key);
       return quern::FetchResponse{.status = provider_status};
     };
+    options.kinds = kinds;
     options.kinds.insert(options.kinds.begin(), quern::FetchWith({.stub = pay}));
   }
 
+  std::vector<quern::HostedKind> kinds;  // of the nodes that start from now on
   int provider_status = 200;
   std::set<std::string> payments;
   quern::testing::TestCluster cluster{
-      {.kinds = Kinds("https://provider.example"),
-       .configure = [this](int, quern::ClusterNodeOptions& options) { Configure(options); }}};
+      {.configure = [this](int, quern::ClusterNodeOptions& options) { Configure(options); }}};
 };
 
 TEST(MarketTest, ACheckoutMovesMoneyAndStock) {
@@ -77,12 +107,11 @@ TEST(MarketTest, ARefusedCheckoutChangesNothing) {
 TEST(MarketTest, AnApprovedRefundIsPaidOnceDespiteACrashAtAnyStep) {
   for (auto delay = 0ms; delay < 12ms; delay += 2ms) {
     SmallShop shop;
-    ASSERT_TRUE(shop.Buy({{"tea", 2}}).ok());
-    ASSERT_TRUE(shop.Grain<RefundApi>("1").Ask(RequestRefund{}).ok());
-    ASSERT_TRUE(shop.Grain<RefundApi>("1").Ask(Decide{.approved = true}).ok());
+    shop.BuyAndRequestRefund();
+    ASSERT_TRUE(shop.order().Ask(Decide{.approved = true}).ok());
 
     shop.cluster.RunFor(delay);
-    for (int node = 0; node < shop.cluster.size(); ++node) shop.cluster.Restart(node);
+    shop.RestartAll();
     shop.cluster.RunFor(90s);
 
     EXPECT_EQ(shop.StageOfOrder(), Stage::kRefunded) << delay.count();
@@ -94,31 +123,95 @@ TEST(MarketTest, AnApprovedRefundIsPaidOnceDespiteACrashAtAnyStep) {
 TEST(MarketTest, ARefundIsGivenUpOnlyIfTheProviderDeclines) {
   SmallShop shop;
   shop.provider_status = 401;
-  ASSERT_TRUE(shop.Buy({{"tea", 2}}).ok());
-  ASSERT_TRUE(shop.Grain<RefundApi>("1").Ask(RequestRefund{}).ok());
-  ASSERT_TRUE(shop.Grain<RefundApi>("1").Ask(Decide{.approved = true}).ok());
+  shop.BuyAndRequestRefund();
+  ASSERT_TRUE(shop.order().Ask(Decide{.approved = true}).ok());
   shop.cluster.RunFor(5s);
   EXPECT_EQ(shop.StageOfOrder(), Stage::kRefunding);
 
   shop.provider_status = 402;
-  shop.cluster.RunFor(30s);
 
+  EXPECT_EQ(shop.Outcome(), std::pair(WorkflowPhase::kFailed, "the provider has declined"s));
   EXPECT_EQ(shop.StageOfOrder(), Stage::kNotRefunded);
 }
 
-TEST(MarketTest, ARefundWithoutAnApprovalEndsAfterThreeDays) {
+TEST(MarketTest, ARefundWithoutAnApprovalIsListedUntilItFailsAfterThreeDays) {
   SmallShop shop;
-  ASSERT_TRUE(shop.Buy({{"tea", 2}}).ok());
-  ASSERT_TRUE(shop.Grain<RefundApi>("1").Ask(RequestRefund{}).ok());
-  shop.cluster.RunFor(1min);
-  ASSERT_EQ(shop.StageOfOrder(), Stage::kRefunding);
+  shop.BuyAndRequestRefund();
+  shop.Skip(48h);
+  EXPECT_EQ(shop.Grain<FrontApi>("main").Ask(ListOrders{}).value().orders.size(), 1U);
+  EXPECT_EQ(shop.Grain<FrontApi>("main").Ask(ListRefunds{}).value().size(), 1U);
 
-  for (int node = 0; node < shop.cluster.size(); ++node)
-    shop.cluster.ShiftWallClock(node, kApprovalTime);
-  shop.cluster.RunFor(1min);
+  shop.Skip(kApprovalTime);
 
-  EXPECT_EQ(shop.StageOfOrder(), Stage::kNotRefunded);
+  EXPECT_EQ(shop.Outcome(),
+            std::pair(WorkflowPhase::kFailed, "no approval has come in three days"s));
+  EXPECT_TRUE(shop.Grain<FrontApi>("main").Ask(ListRefunds{}).value().empty());
   EXPECT_TRUE(shop.payments.empty());
+}
+
+TEST(MarketTest, ARejectedRefundFailsAndCannotBeApproved) {
+  SmallShop shop;
+  shop.BuyAndRequestRefund();
+
+  EXPECT_TRUE(shop.order().Ask(Decide{.approved = false}).ok());
+  EXPECT_TRUE(absl::IsFailedPrecondition(shop.order().Ask(Decide{.approved = true})));
+
+  EXPECT_EQ(shop.Outcome(), std::pair(WorkflowPhase::kFailed, "the refund was rejected"s));
+  EXPECT_TRUE(shop.payments.empty());
+}
+
+TEST(MarketTest, ACancelledRefundEndsAsCancelled) {
+  SmallShop shop;
+  shop.BuyAndRequestRefund();
+
+  EXPECT_TRUE(shop.refund().Ask(quern::CancelWorkflow{}).ok());
+
+  EXPECT_EQ(shop.Outcome(), std::pair(WorkflowPhase::kCancelled, "the refund was cancelled"s));
+  EXPECT_TRUE(absl::IsFailedPrecondition(shop.order().Ask(Decide{.approved = true})));
+  EXPECT_TRUE(shop.payments.empty());
+}
+
+// A crash of the order between its signal and its save leaves a signal that was never acknowledged.
+TEST(MarketTest, ARefundFollowsTheDecisionThatItsOrderHasStored) {
+  SmallShop shop;
+  shop.BuyAndRequestRefund();
+  ASSERT_TRUE(shop.order().Ask(Settle{.approved = false}).ok());
+
+  ASSERT_TRUE(shop.refund().Ask(Decide{.approved = true}).ok());
+
+  EXPECT_EQ(shop.Outcome(), std::pair(WorkflowPhase::kFailed, "the refund was rejected"s));
+  EXPECT_TRUE(shop.payments.empty());
+}
+
+TEST(MarketTest, AnOrderDoesNotWaitForAWorkflowThatHasFailedBeforeIt) {
+  SmallShop shop;
+  ASSERT_TRUE(shop.refund().Ask(RequestRefund{}).ok());
+  shop.cluster.RunFor(1s);
+  ASSERT_TRUE(shop.Buy({{"tea", 2}}).ok());
+
+  EXPECT_TRUE(absl::IsFailedPrecondition(shop.order().Ask(RequestRefund{})));
+  EXPECT_EQ(shop.StageOfOrder(), Stage::kPaid);
+
+  shop.Skip(25h);
+  EXPECT_EQ(shop.order().Ask(RequestRefund{}), absl::OkStatus());
+}
+
+TEST(MarketTest, ARefundOfVersionOneContinues) {
+  auto former = Kinds(kProvider);
+  former.end()[-2] = quern::WorkflowKind<Refund>({.version = 1}, kProvider);
+  SmallShop shop(former);
+  shop.provider_status = 503;
+  shop.BuyAndRequestRefund();
+  ASSERT_TRUE(shop.order().Ask(Decide{.approved = true}).ok());
+  shop.cluster.RunFor(1s);
+  ASSERT_EQ(shop.refund().Ask(quern::DescribeWorkflow{}).value().version, 1U);
+
+  shop.kinds = Kinds(kProvider);
+  shop.RestartAll();
+  shop.provider_status = 200;
+
+  EXPECT_EQ(shop.Outcome(), std::pair(WorkflowPhase::kSucceeded, ""s));
+  EXPECT_EQ(shop.payments.size(), 1U);
 }
 
 }  // namespace
