@@ -1,14 +1,16 @@
-// Chromium visits the page of samples/shop. The cases share one node. Screenshots are left in build/dashboard.
+// Chromium visits the page of samples/shop and samples/market. The cases of each share one node. Screenshots are left in build/dashboard.
 //
 //   node page_test.js BUILD_FOLDER
 
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import http from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, afterEach, before, describe, it } from 'node:test';
 
-import { launch, openTab, OUTPUT } from '../dashboard/browser.js';
+import { launch, openTab, OUTPUT, unexpected } from '../dashboard/browser.js';
 import { eventually, start } from '../dashboard/processes.js';
 
 const PROGRAM = join(process.argv[2], 'samples/shop/shop');
@@ -18,8 +20,8 @@ const STARTING = 'this node is starting: try another one'; // with the status 50
 let browser, data, node, url;
 const tabs = [];
 
-async function startShop(listen, program = PROGRAM) {
-  node = await start(program, [], /open at (http:\S+)/, { QUERN_DATA: data, QUERN_HTTP_LISTEN: listen });
+async function startShop(listen, program = PROGRAM, args = []) {
+  node = await start(program, args, /open at (http:\S+)/, { QUERN_DATA: data, QUERN_HTTP_LISTEN: listen, no_proxy: '*' });
   url = `${node.match[1]}/`;
 }
 
@@ -40,11 +42,14 @@ async function checkOut(tab, items) {
   await eventually(async () => assert.equal(await tab.getByLabel(Object.keys(items)[0], { exact: true }).inputValue(), ''));
 }
 
-describe('The page of the shop', () => {
-  before(async () => {
+before(async () => (browser = await launch()));
+after(() => browser?.close());
+
+// Gives the cases of a suite a node with an empty store. A case fails if it leaves a fault in one of its tabs.
+function withNode(startNode) {
+  before(() => {
     data = mkdtempSync(join(tmpdir(), 'quern-shop-'));
-    await startShop('127.0.0.1:0');
-    browser = await launch();
+    return startNode();
   });
   afterEach(async () => {
     const faults = tabs.flatMap((tab) => tab.faults);
@@ -52,10 +57,13 @@ describe('The page of the shop', () => {
     assert.deepEqual(faults, []);
   });
   after(async () => {
-    await browser?.close();
     await node?.stop();
     rmSync(data, { recursive: true, force: true });
   });
+}
+
+describe('The page of the shop', () => {
+  withNode(() => startShop('127.0.0.1:0'));
 
   it('shows a checkout of one tab in another', async () => {
     const [buyer, watcher] = [await open('alice'), await open('alice')];
@@ -176,22 +184,270 @@ describe('The page of the shop', () => {
     for (const refusal of refusals) assert.equal((await refusal.json()).error.message, STARTING);
     assert.deepEqual(watcher.faults.splice(0).filter((fault) => !/net::ERR_|status of 503/.test(fault)), []);
   });
+});
 
-  it('refunds an order of the market', async () => {
-    await node.stop();
-    rmSync(data, { recursive: true });
-    await startShop('127.0.0.1:0', join(process.argv[2], 'samples/market/market'));
-    const tab = await open('alice');
+// Calls the service as curl does, and returns the status and the reply.
+async function post(path, body = {}) {
+  const response = await fetch(`${url}v1/${path}`, { method: 'POST', body: JSON.stringify(body) });
+  return [response.status, response.status === 204 ? null : await response.json()];
+}
+
+async function refusal(path, body) {
+  const [status, reply] = await post(path, body);
+  return `${status} ${reply?.error?.message}`;
+}
+
+const balanceOf = async (customer) => (await post(`wallet/${customer}/GetStatement`))[1].cents;
+
+// Places an order of one piece, by default with the name of its customer as its id.
+async function buy(customer, { id = customer, product = 'tea' } = {}) {
+  await post(`wallet/${encodeURIComponent(customer)}/Deposit`, { cents: 900 });
+  assert.equal((await post(`order/Checkout?key=${encodeURIComponent(id)}`, { customer, items: { [product]: 1 } }))[0], 200);
+}
+
+const orderOf = (tab, customer) => tab.locator('#orders li', { hasText: customer });
+const button = (scope, name) => scope.getByRole('button', { name, exact: true });
+const isIdle = (tab) => button(tab, 'Add €20').click({ trial: true });
+
+// Returns the idempotency keys of a tab's further calls whose URL matches.
+function keysOf(tab, pattern) {
+  const keys = [];
+  tab.on('request', (request) => pattern.test(request.url()) && keys.push(request.headers()['idempotency-key']));
+  return keys;
+}
+
+// Lets the next matching call reach the node, and holds its answer back. `handled` resolves with a function that delivers it.
+async function holdAnswer(tab, pattern) {
+  const { promise: handled, resolve } = Promise.withResolvers();
+  await tab.route(pattern, async (route) => {
+    const response = await route.fetch();
+    resolve(() => route.fulfill({ response }));
+  }, { times: 1 });
+  return { handled };
+}
+
+describe('The page of the market', () => {
+  // It declines the customer `declined`, and answers the others once `opened` has resolved.
+  const provider = { payments: [], opened: null };
+  const server = http.createServer(async (request, response) => {
+    const payment = await new Response(request).json();
+    provider.payments.push(payment);
+    await provider.opened;
+    response.writeHead(payment.checkout.customer === 'declined' ? 402 : 200).end();
+  });
+  withNode(async () => {
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    await startShop('127.0.0.1:0', join(process.argv[2], 'samples/market/market'), ['--provider', `http://127.0.0.1:${server.address().port}/`]);
+  });
+  after(() => server.close().closeAllConnections());
+
+  it('deposits and buys once for a double click, and again for a further click', async () => {
+    const tab = await open('ada');
+
+    await button(tab, 'Add €20').dblclick({ delay: 60 });
+    await isIdle(tab);
+    assert.equal(await balanceOf('ada'), 2000);
+    await tab.getByLabel('tea', { exact: true }).fill('1');
+    await button(tab, 'Check out').dblclick();
     await deposit(tab);
-    await checkOut(tab, { tea: 2 });
-    await shows(tab, '#products', /28 in stock/);
 
-    await tab.getByRole('button', { name: 'Refund' }).click();
-    await tab.getByRole('button', { name: 'Approve' }).waitFor();
-    await tab.screenshot({ path: join(OUTPUT, 'market.png') });
-    await tab.getByRole('button', { name: 'Approve' }).click();
+    await shows(tab, '#balance', /^€35\.50$/);
+    assert.equal(await orderOf(tab, 'ada').count(), 1);
+  });
 
-    await shows(tab, '#orders', /Refunded/);
-    await shows(tab, '#products', /30 in stock/);
+  it('deposits once for two taps, although the first has its answer', async () => {
+    const tab = await open('ben');
+    await tab.clock.install();
+    await tab.clock.pauseAt(Date.now() + 60_000);
+    const keys = keysOf(tab, /Deposit/);
+
+    await deposit(tab);
+    await eventually(async () => assert.equal(await tab.evaluate(() => sessionStorage.intent), undefined));
+    await tab.clock.runFor(300);
+    await shows(tab, '#balance', /^€20\.00$/);
+    await button(tab, 'Add €20').click({ force: true });
+    await tab.clock.resume();
+
+    await isIdle(tab);
+    assert.equal(keys.length, 1);
+  });
+
+  it('only requests a refund for a double click, however slow', async () => {
+    await buy('cleo');
+    const tab = await open('cleo');
+    const keys = keysOf(tab, /RequestRefund|Decide/);
+
+    await button(orderOf(tab, 'cleo'), 'Refund').click();
+    await button(orderOf(tab, 'cleo'), 'Reject').click({ trial: true });
+    await tab.mouse.down({ clickCount: 2 });
+    await tab.mouse.up({ clickCount: 2 });
+
+    await isIdle(tab);
+    assert.equal(keys.length, 1);
+    assert.deepEqual(await orderOf(tab, 'cleo').getByRole('button').allInnerTexts(), ['Approve', 'Reject']);
+  });
+
+  it('takes one decision about a refund, also from two tabs', async () => {
+    const paying = Promise.withResolvers();
+    provider.opened = paying.promise;
+    await buy('dora', { product: 'coffee' });
+    await post('refund/dora/RequestRefund');
+    const [tab, late] = [await open('dora'), await open('dora')];
+    await shows(tab, '#products', /19 in stock/);
+    const { promise: rejection, resolve } = Promise.withResolvers();
+    await late.route(/Decide/, resolve);
+    await button(orderOf(late, 'dora'), 'Reject').click();
+
+    await button(orderOf(tab, 'dora'), 'Approve').dblclick();
+    await orderOf(tab, 'dora').getByText('approved, and being paid').waitFor();
+    await (await rejection).continue();
+
+    await shows(late, '#problem', /^Reject for dora: the refund of this order has been decided already$/);
+    assert.deepEqual(unexpected(late, /status of 4/), []);
+    assert.equal(await orderOf(tab, 'dora').getByRole('button').count(), 0);
+    for (const path of ['refund/dora/Decide', 'refund/Decide?key=dora', 'refund/dora/RequestRefund'])
+      assert.match(await refusal(path), /^4.* decided already/);
+    paying.resolve();
+    await orderOf(late, 'dora').getByText('Refunded', { exact: true }).waitFor();
+    await shows(tab, '#products', /20 in stock/);
+    assert.deepEqual(provider.payments.map(Object.keys), [['id', 'checkout', 'placed', 'stage', 'cents']]);
+  });
+
+  it('says why a refund was not paid', async () => {
+    const tab = await open('emil');
+    for (const [customer, id, label, why] of [['<i>emil</i> & "é"', '..', 'Reject', 'the refund was rejected'],
+                                              ['declined', 'a/b?c', 'Approve', 'the provider has declined']]) {
+      await buy(customer, { id });
+      assert.equal((await post(`refund/RequestRefund?key=${encodeURIComponent(id)}`))[0], 204);
+
+      await button(orderOf(tab, customer), label).click();
+
+      await orderOf(tab, customer).getByText(why).waitFor();
+      assert.equal(await orderOf(tab, customer).getByRole('button').count(), 0);
+      assert.match(await refusal(`refund/AwaitResult?key=${encodeURIComponent(id)}`), new RegExp(`^4.* ${why}`));
+    }
+  });
+
+  it('refuses a refund or a decision that comes too early, without effects', async () => {
+    for (const path of ['refund/finn/RequestRefund', 'refund/RequestRefund?key=finn', 'refund/finn/Decide'])
+      assert.equal(await refusal(path), '404 there is no such order');
+    await buy('finn');
+    assert.match(await refusal('refund/finn/Decide', { approved: false }), /^4.* no refund of this order has been requested/);
+    const tab = await open('finn');
+
+    await button(orderOf(tab, 'finn'), 'Refund').click();
+    await button(orderOf(tab, 'finn'), 'Approve').click();
+
+    await orderOf(tab, 'finn').getByText('Refunded', { exact: true }).waitFor();
+  });
+
+  it('shows only the wallet of the customer that is typed, buys nothing at Enter, and keeps the name', async () => {
+    await post('wallet/gus/Deposit', { cents: 700 });
+    await post('wallet/hana/Deposit', { cents: 1100 });
+    const tab = await open('gus');
+    await shows(tab, '#balance', /^€7\.00$/);
+    await tab.getByLabel('tea', { exact: true }).fill('1');
+    const checkouts = keysOf(tab, /Checkout/);
+    const slow = await holdAnswer(tab, /GetStatement\?key=nobody/);
+
+    await tab.getByLabel('Customer').fill('nobody');
+    const deliver = await slow.handled;
+    assert.deepEqual([await tab.locator('#balance').innerText(), await tab.locator('#entries li').count()], ['…', 0]);
+    await tab.getByLabel('Customer').fill(' hana ');
+    await tab.getByLabel('Customer').press('Enter');
+    await shows(tab, '#balance', /^€11\.00$/);
+    await deliver();
+    await isIdle(tab);
+
+    assert.equal(await tab.locator('#balance').innerText(), '€11.00');
+    await tab.reload();
+    await shows(tab, '#balance', /^€11\.00$/);
+    assert.equal(await tab.getByLabel('Customer').inputValue(), ' hana ');
+    assert.deepEqual(checkouts, []);
+    await tab.getByLabel('tea', { exact: true }).fill('1');
+    await tab.getByLabel('Customer').fill(' ');
+    assert.ok((await button(tab, 'Add €20').isDisabled()) && (await button(tab, 'Check out').isDisabled()));
+  });
+
+  it('finishes a checkout once if the page is reloaded before its answer', async () => {
+    await post('wallet/ida/Deposit', { cents: 2000 });
+    const tab = await open('ida');
+    const keys = keysOf(tab, /Checkout/);
+    const lost = await holdAnswer(tab, /Checkout/);
+    await tab.getByLabel('tea', { exact: true }).fill('1');
+    await button(tab, 'Check out').click();
+    await lost.handled;
+
+    await tab.reload();
+    await isIdle(tab);
+
+    assert.deepEqual(keys, [keys[0], keys[0]]);
+    assert.deepEqual([await balanceOf('ida'), await tab.locator('#problem').textContent()], [1550, '']);
+  });
+
+  it('repeats a call after an error of a proxy, but not once its key may have expired', async () => {
+    const tab = await open('jon');
+    const keys = keysOf(tab, /Deposit/);
+    await tab.route(/Deposit/, async (route) => {
+      await route.fetch();
+      await route.fulfill({ status: 500, body: '<h1>Oops</h1>' });
+    });
+    await deposit(tab);
+    await eventually(() => assert.ok(keys.length >= 2));
+    await shows(tab, '#problem', /^Deposit for jon: no answer yet/);
+
+    await tab.clock.setSystemTime(Date.now() + 3_600_000);
+
+    await shows(tab, '#problem', /Check whether it was done/);
+    assert.deepEqual([new Set(keys).size, await balanceOf('jon')], [1, 2000]);
+    assert.deepEqual(unexpected(tab, /status of 500/), []);
+  });
+
+  it('keeps a click that has begun before a live update', async () => {
+    await buy('kai');
+    await buy('kim');
+    const tab = await open('kim');
+    await button(orderOf(tab, 'kim'), 'Refund').hover();
+
+    await tab.mouse.down();
+    await post('refund/kai/RequestRefund');
+    await orderOf(tab, 'kai').getByText('Refunding').waitFor();
+    await tab.mouse.up();
+
+    await button(orderOf(tab, 'kim'), 'Approve').waitFor();
+  });
+
+  it('lists a waiting refund on the next day, behind any number of later orders', async () => {
+    await buy('lena');
+    await post('refund/lena/RequestRefund');
+    for (let i = 0; i < 20; i++) await buy('W'.repeat(i ? 3 : 60), { id: `later-${i}`, product: i % 2 ? 'tea' : 'coffee' });
+    const tab = await open('lena');
+
+    await tab.clock.setSystemTime(Date.now() + 86_400_000);
+    await tab.reload();
+
+    await button(orderOf(tab, 'lena'), 'Approve').waitFor();
+    assert.equal(await orderOf(tab, 'finn').count(), 0);
+    await button(tab, 'Show more').dblclick();
+    await orderOf(tab, 'finn').waitFor();
+    assert.equal(await orderOf(tab, 'lena').count(), 1);
+    await tab.screenshot({ path: join(OUTPUT, 'market.png'), fullPage: true });
+  });
+
+  it('shows an error where the user looks, also on a phone', async () => {
+    const tab = await open('lena', { viewport: { width: 340, height: 640 }, colorScheme: 'dark' });
+    const error = { code: 'DEADLINE_EXCEEDED', message: 'read the state to learn what was done', source: 'handler', reason: 'final' };
+    await tab.route(/Decide/, (route) => route.fulfill({ status: 504, json: { error } }));
+
+    await button(orderOf(tab, 'lena'), 'Approve').click();
+
+    await shows(tab, '#problem', /^Approve for lena: read the state/);
+    const { y, height } = await tab.locator('#problem').boundingBox();
+    assert.ok(y >= 0 && y + height <= 640 && (await tab.evaluate(() => scrollY)) > 640);
+    assert.equal(await tab.evaluate(() => document.documentElement.scrollWidth), 340);
+    await tab.screenshot({ path: join(OUTPUT, 'market-error-340.png') });
+    await button(tab, 'Close').click();
+    assert.ok(await tab.locator('#problem').isHidden());
+    assert.deepEqual(unexpected(tab, /status of 504/), []);
   });
 });
