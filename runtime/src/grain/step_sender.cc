@@ -122,9 +122,10 @@ void StepSender::OnErrorWithOrigin(const Status& error, bool is_of_last_call) {
   if (series != nullptr && series->count == number) series->last_has_not_run = true;
 }
 
-void StepSender::NoteRequestWithKey() {
+void StepSender::NoteOutsideRequest(bool has_key) {
   const absl::MutexLock lock(&mutex_);
-  has_sent_key_ = true;
+  has_looked_ = has_other_work_ = true;
+  has_sent_key_ |= has_key;
 }
 
 StepReport StepSender::Report(const Status& result) {
@@ -153,10 +154,10 @@ void ForgetStep(System& system, std::string_view key, bool was_repeated) {
   system.Service<StepLedger>().Finish(key, was_repeated);
 }
 
-void NoteRequestWithKey() {
+void NoteOutsideRequest(bool has_key) {
   const Turn* const turn = CurrentTurn();
   auto* const sender = turn == nullptr ? nullptr : dynamic_cast<StepSender*>(turn->keys);
-  if (sender != nullptr) sender->NoteRequestWithKey();
+  if (sender != nullptr) sender->NoteOutsideRequest(has_key);
 }
 
 bool CallerMayServe() { return dynamic_cast<Activation&>(*CurrentTurn()->cell).MayServe(); }

@@ -45,7 +45,7 @@ class StepSender final : public CallKeys {
   void OnFailedAsk(const Status& /*error*/) override {}
   bool WantsOrigins() const override { return true; }
   void OnErrorWithOrigin(const Status& error, bool is_of_last_call) override;
-  void NoteRequestWithKey();
+  void NoteOutsideRequest(bool has_key);
 
   // Call these after the code has ended.
   StepReport Report(const Status& result);

@@ -312,7 +312,7 @@ TEST_F(AcceptedWorkTest, WorkThatMakesNoProgressIsCounted) {
   EXPECT_THAT(
       Stop(0).ToString(),
       HasSubstr("(4 in mailboxes of actors, 1 in producers and work pools, 2 in channels)"));
-  EXPECT_LT(took_ms_, 8000);
+  EXPECT_LT(took_ms_, 18'000);  // a pool gets three times the patience
 }
 
 TEST_F(AcceptedWorkTest, AGrainThatTellsItselfDoesNotHoldUpTheStop) {

@@ -13,6 +13,7 @@
 #include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/internal/provider_error.h"
 #include "quern/runtime/internal/runtime_waits.h"
+#include "quern/runtime/internal/step_calls.h"
 #include "quern/runtime/retry_after.h"
 #include "quern/runtime/system.h"
 #include "quern/runtime/tracing.h"
@@ -182,10 +183,12 @@ StatusOr<FetchResponse> Fetch(System& system, FetchRequest request) {
   Status ready = CompleteHeaders(request);
   const internal::RuntimeWaits* const waits = internal::WaitsOfCaller();
   if (ready.ok() && waits != nullptr) ready = waits->await_saves();
+  const bool has_key = !ValueIn(request.headers, "Idempotency-Key").empty();
   StatusOr<FetchResponse> response =
       ready.ok() ? Send(system, std::move(request), *origin, deadline) : ready;
   const Status& status = response.status();
   if (ready.ok()) internal::NoteEffectIfOk(absl::IsUnavailable(status) ? status : Status());
+  if (ready.ok() && !absl::IsUnavailable(status)) internal::NoteOutsideRequest(has_key);
   span.SetStatus(status);
   if (!status.ok()) {
     const std::string text = absl::StrCat("fetch from ", origin->host, ": ", status.message());

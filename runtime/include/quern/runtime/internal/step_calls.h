@@ -43,8 +43,8 @@ StepReport RunAsStep(System& system, const StepAttempt& attempt, absl::FunctionR
 // Lets the grains that the step has called forget their replies. Call it once its result is stored.
 void ForgetStep(System& system, std::string_view key, bool was_repeated);
 
-// Notes that the calling code sends a request with an idempotency key to another service.
-void NoteRequestWithKey();
+// Notes that the calling code may have reached another service, with or without an idempotency key.
+void NoteOutsideRequest(bool has_key);
 
 // Returns true if the calling grain still has its lease.
 bool CallerMayServe();
