@@ -5,6 +5,7 @@
 #include "quern/runtime/grain.h"
 #include "quern/runtime/system.h"
 #include "service/answers.h"
+#include "service/response_counts.h"
 
 namespace quern::admin {
 namespace {
@@ -196,7 +197,7 @@ void Calls::Begin(const CallRequest& request, std::shared_ptr<RouteJob> job, Tim
   Status sent = Admit(request, key.first, call);
   if (sent.ok())
     sent = job == nullptr ? Send(request, key, call) : Run(request, std::move(job), key, call);
-  if (!sent.ok()) return respond(ErrorAnswer(sent));
+  if (!sent.ok()) return respond(CountedRefusal(system_, sent));
   if (request.is_tell) return respond({.status = 202, .content_type = kJsonType, .body = "{}\n"});
   call.respond = std::move(respond);
   Keep(key, std::move(call));

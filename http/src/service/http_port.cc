@@ -1,7 +1,6 @@
 #include "quern/admin/http_port.h"
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <deque>
 #include <optional>
@@ -14,39 +13,14 @@
 #include "quern/admin/http_limits.h"
 #include "quern/remoting/internal/socket.h"
 #include "quern/runtime/internal/system_access.h"
-#include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
-#include "quern/runtime/system_service.h"
 #include "service/answers.h"
+#include "service/response_counts.h"
 #include "service/service_routes.h"
 #include "service/topic_feed.h"
 
 namespace quern {
 namespace {
-
-// Counts the responses of all HTTP ports of a System. Thread-safe.
-class HttpResponseCounts final : public SystemService {
- public:
-  explicit HttpResponseCounts(System& /*system*/) {}
-
-  void Count(unsigned status) { counts_[status].fetch_add(1, std::memory_order_relaxed); }
-
-  void Stop() override {}
-  void AddMetrics(MetricsSnapshot& snapshot) const override {
-    for (size_t status = 0; status < counts_.size(); ++status) {
-      const uint64_t count = counts_[status].load(std::memory_order_relaxed);
-      if (count == 0) continue;
-      snapshot.metrics.push_back({.name = metric_names::kHttpResponses,
-                                  .label = "status",
-                                  .label_value = std::to_string(status),
-                                  .value = static_cast<double>(count),
-                                  .help = "Responses of the HTTP port."});
-    }
-  }
-
- private:
-  std::array<std::atomic<uint64_t>, 600> counts_{};
-};
 
 Status CheckHttpOptions(const HttpOptions& options, const admin::Options& listener) {
   if (options.expose.empty()) {
@@ -123,7 +97,7 @@ Status HttpPort::Impl::Start() {
   if (Status valid = CheckHistories(system_, api_); !valid.ok()) return valid;
   const size_t connections_max =
       std::min(static_cast<size_t>(options_.connections_max), remoting::DescriptorsMax() / 4 * 3);
-  const auto count = [&counts = system_.Service<HttpResponseCounts>()](unsigned status) {
+  const auto count = [&counts = system_.Service<admin::HttpResponseCounts>()](unsigned status) {
     counts.Count(status);
   };
   const auto threads = static_cast<size_t>(
@@ -142,6 +116,7 @@ Status HttpPort::Impl::Start() {
                   system_.logger(), [this](admin::HttpRequest&& request, admin::Respond respond) {
                     admin::ServiceRoutes& routes = routes_[request.client.loop];
                     if (is_open_) return routes.Handle(std::move(request), std::move(respond));
+                    system_.Service<admin::HttpResponseCounts>().CountRefusal();
                     respond(admin::RefusalAnswer(503, "this node is starting: try another one"));
                   });
   hooks_.emplace(system_, options_, system_.logger());

@@ -7,6 +7,7 @@
 #include "quern/runtime/system.h"
 #include "service/answers.h"
 #include "service/openapi.h"
+#include "service/response_counts.h"
 
 namespace quern::admin {
 namespace {
@@ -54,11 +55,11 @@ void ServiceRoutes::Handle(HttpRequest&& request, Respond respond) {
   StatusOr<Route> route = FindRoute(port_.api, request);
   if (route.ok() && route->to == Route::To::kFile) return respond(FileAnswer(*route->file));
   if (!route.ok() && port_.api.FindFile(request.path) != nullptr)
-    return respond(ErrorAnswer(route.status()));
+    return respond(CountedRefusal(port_.system, route.status()));
   const Time now = port_.system.clock().Now();
   StatusOr<std::string> caller = gatekeeper_.Check(request, route.ok() ? &*route : nullptr, now);
   if (!caller.ok() || !route.ok())
-    return respond(ErrorAnswer(caller.ok() ? route.status() : caller.status()));
+    return respond(CountedRefusal(port_.system, caller.ok() ? route.status() : caller.status()));
   if (port_.options.authenticate == nullptr || route->is_public())
     return Serve({request, *route, now}, *caller, std::move(respond));
   Authenticate({request, *route, now}, *std::move(caller), std::move(respond));
@@ -67,8 +68,10 @@ void ServiceRoutes::Handle(HttpRequest&& request, Respond respond) {
 void ServiceRoutes::Authenticate(Visit visit, std::string caller, Respond respond) {
   const Budget::Holders holders{ClientOf(visit.request, caller)};
   if (!port_.budgets.calls->HasRoom(holders, 1)) {
-    return respond(ErrorAnswer(absl::ResourceExhaustedError(
-        "too many requests wait for their authentication or their reply: try again")));
+    return respond(CountedRefusal(
+        port_.system,
+        absl::ResourceExhaustedError(
+            "too many requests wait for their authentication or their reply: try again")));
   }
   struct Waiting {
     HttpRequest request;
@@ -86,7 +89,7 @@ void ServiceRoutes::Authenticate(Visit visit, std::string caller, Respond respon
                     loop_.Post([this, waiting, began, name] {
                       Respond own = std::exchange(waiting->respond, nullptr);
                       waiting->place = {};
-                      if (!name.ok()) return own(ErrorAnswer(name.status()));
+                      if (!name.ok()) return own(CountedRefusal(port_.system, name.status()));
                       Serve({waiting->request, waiting->route, began}, *name, std::move(own));
                     });
                   });
@@ -98,7 +101,7 @@ void ServiceRoutes::Serve(Visit visit, const std::string& caller, Respond respon
   const Admittance admittance = gatekeeper_.AdmittanceOf(visit.request, visit.route);
   const StatusOr<CallRequest> call =
       ReadCall(std::move(visit.route), visit.request, caller, port_.options.timeout, admittance);
-  if (!call.ok()) return respond(ErrorAnswer(call.status()));
+  if (!call.ok()) return respond(CountedRefusal(port_.system, call.status()));
   calls_.Begin(
       *call,
       call->route.to == Route::To::kFunction ? JobOf(call->route, visit.request, caller) : nullptr,
@@ -120,7 +123,7 @@ HttpResponse ServiceRoutes::Describe(const HttpRequest& request) const {
 HttpResponse ServiceRoutes::OpenStream(Visit visit, const std::string& caller) {
   const StatusOr<HistoryCursor> after =
       visit.route.history == nullptr ? HistoryCursor() : StartOfHistory(visit.request);
-  if (!after.ok()) return ErrorAnswer(after.status());
+  if (!after.ok()) return CountedRefusal(port_.system, after.status());
   const uint16_t client = ClientOf(visit.request, caller);
   return streams_.Open(client, RightOf(visit),
                        [this, route = visit.route, after = *after, client](HttpStream& stream) {

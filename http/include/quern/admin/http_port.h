@@ -52,6 +52,8 @@ namespace metric_names {
 
 // A counter of the responses of the port, with the label "status".
 inline constexpr std::string_view kHttpResponses = "quern_http_responses_total";
+// A counter of the requests that got an error before a grain or a function had them.
+inline constexpr std::string_view kHttpRefusals = "quern_http_refusals_total";
 
 }  // namespace metric_names
 
