@@ -15,6 +15,7 @@ quern_cc_library(
     include/quern/cluster/internal/record_classes.h
     include/quern/cluster/internal/restore_note.h
     include/quern/cluster/internal/state_store_note.h
+    include/quern/cluster/internal/store_notes.h
     include/quern/cluster/internal/stored_grains.h
     include/quern/cluster/internal/typed_records.h
     include/quern/cluster/keys.h
@@ -146,6 +147,7 @@ quern_cc_library(
     include/quern/cluster/internal/running_members.h
     include/quern/cluster/internal/load_meter.h
     include/quern/cluster/internal/locations_max.h
+    include/quern/cluster/internal/member_changed.h
     include/quern/cluster/internal/store_guards.h
     include/quern/cluster/internal/store_loss_texts.h
     include/quern/cluster/locate_request.h

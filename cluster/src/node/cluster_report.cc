@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "quern/cluster/internal/member_changed.h"
 #include "quern/cluster/limits.h"
 #include "quern/runtime/event_stream.h"
 #include "quern/runtime/metrics.h"
@@ -21,6 +22,34 @@ std::string_view HelpOfCount(std::string_view metric) {
   if (metric == kClusterChanges) return "Changes of the cluster that this node has seen, by event.";
   if (metric == metric_names::kGrainsMoved) return "Grains that were moved, by cause.";
   return "Moves of grains that have failed, by cause.";
+}
+
+// `before` is null for the first view of the process `self`.
+void PublishMemberChanges(System& system, const View* before, const View& view,
+                          const remoting::ProcessId& self) {
+  using enum internal::MemberChanged::Change;
+  const auto publish = [&](internal::MemberChanged::Change change, const Member& member) {
+    system.events().Publish(
+        internal::MemberChanged{change, &member, &view, member.process_id == self});
+  };
+  if (before != nullptr) {
+    for (const Member& member : before->members) {
+      if (view.Find(member.process_id) == nullptr && member.state != MemberState::kJoining)
+        publish(member.departs() ? kLeft : kEvicted, member);
+    }
+  }
+  for (const Member& member : view.members) {
+    const Member* const was = before == nullptr ? nullptr : before->Find(member.process_id);
+    if (member.state == MemberState::kJoining ||
+        (was != nullptr && was->state == member.state && was->drained == member.drained)) {
+      continue;
+    }
+    publish(before == nullptr && member.process_id != self ? kFound
+            : member.state == MemberState::kActive         ? kJoined
+            : member.drained                               ? kDrained
+                                                           : kDeparts,
+            member);
+  }
 }
 
 }  // namespace
@@ -51,6 +80,7 @@ void ClusterReport::Publish(std::string_view metric, std::string_view label, con
 }
 
 void ClusterReport::OnView(const View* before, const View& view, const remoting::ProcessId& self) {
+  PublishMemberChanges(system_, before, view, self);
   const View none;
   if (before == nullptr) before = &none;
   {

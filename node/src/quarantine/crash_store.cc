@@ -5,9 +5,8 @@
 #include <utility>
 
 #include "quern/cluster/internal/blocking_calls.h"
+#include "quern/cluster/internal/store_notes.h"
 #include "quern/cluster/internal/typed_records.h"
-#include "quern/runtime/internal/state_row.h"
-#include "quern/runtime/internal/store_audit.h"
 
 namespace quern::internal {
 namespace {
@@ -119,28 +118,11 @@ class CatalogCrashStore final : public CrashStore {
   bool is_shared() const override { return false; }
 
  private:
-  static GrainId IdOf(const std::string& name) { return {kStoreKind, kImpossibleKeyPrefix + name}; }
-
   StatusOr<Record> Read(const std::string& name) {
-    const auto found = BlockFor<StoredState>(kCrashStoreTimeout, [&](auto done) {
-      catalog_.Find(IdOf(name), kCrashStoreTimeout, done);
-    });
-    if (!found.ok()) return found.status();
-    return Record{name, found->snapshot.data};
+    return ReadStoreNote(catalog_, name, kCrashStoreTimeout);
   }
-
   Status Write(const std::string& name, const std::string& value) {
-    StateStore& store = catalog_.store();
-    const auto claimed = BlockFor<ClaimedState>(kCrashStoreTimeout, [&](auto done) {
-      store.Claim(IdOf(name), Epoch{.counter = 1}, kCrashStoreTimeout, done);
-    });
-    if (!claimed.ok()) return claimed.status();
-    const auto write = [&](auto done) {
-      if (value.empty()) return store.Clear(claimed->claim, kCrashStoreTimeout, done);
-      store.Save(claimed->claim, {.data = value, .schema_version = 1, .marks = {}},
-                 kCrashStoreTimeout, done);
-    };
-    return BlockFor<StateClaim>(kCrashStoreTimeout, write).status();
+    return WriteStoreNote(catalog_, name, value, kCrashStoreTimeout);
   }
 
   StateCatalog& catalog_;
