@@ -14,6 +14,7 @@ include(src/methods/files.cmake)
 quern_cc_library(
   NAME admin
   HDRS
+    include/quern/admin/internal/timeline_sources.h
     include/quern/admin/server.h
   SRCS
     src/base/fields.cc
@@ -31,10 +32,13 @@ quern_cc_library(
     src/json/state_json.cc
     ${method_srcs}
     src/server.cc
+    src/timeline/timeline_keeper.cc
+    src/timeline/timeline_record.cc
     ${embedded}
   DEPS quern::runtime quern::remoting quern::cluster quern::datacenter quern::channel_actors quern::http
   PRIVATE_DEPS quern::admin_proto quern::support absl::str_format absl::strings absl::synchronization absl::time Threads::Threads)
 quern_unit(quern_admin methods COLD src/methods src/cluster)
+quern_unit(quern_admin timeline COLD src/timeline src/local/timeline src/local/given_up_actors)
 quern_unit(quern_admin reports COLD src/)
 quern_include_sources(quern_admin web)
 

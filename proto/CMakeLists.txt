@@ -12,7 +12,7 @@ quern_proto_library(NAME datacenter_proto COLD SRCS quern/datacenter/v1/datacent
 quern_proto_library(NAME gossip_proto SRCS quern/gossip/v1/messaging.proto quern/gossip/v1/swim.proto DEPS quern::wire_proto)
 quern_proto_library(NAME channel_wire_proto SRCS quern/channel/v1/channel.proto)
 quern_proto_library(NAME topic_proto SRCS quern/channel/v1/topic.proto)
-quern_proto_library(NAME admin_proto COLD SRCS quern/admin/v1/admin.proto)
+quern_proto_library(NAME admin_proto COLD SRCS quern/admin/v1/admin.proto quern/admin/v1/timeline.proto)
 if(QUERN_BUILD_ETCD)
   quern_proto_library(NAME etcd_proto SRCS quern/etcd/v1/etcd.proto)
 endif()

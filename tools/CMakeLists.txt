@@ -93,6 +93,7 @@ quern_cc_library(
     operate/config.cc
     operate/datacenters.cc
     operate/diagnosis.cc
+    operate/dismiss.cc
     operate/down.cc
     operate/drop_subscription.cc
     operate/end_grain.cc

@@ -34,6 +34,7 @@ int RunDown(std::vector<std::string> arguments);
 int RunDrain(std::vector<std::string> arguments);
 int RunDropSubscription(std::vector<std::string> arguments);
 int RunEnd(std::vector<std::string> arguments);
+int RunDismiss(std::vector<std::string> arguments);
 int RunFree(std::vector<std::string> arguments);
 int RunErase(std::vector<std::string> arguments);
 int RunExplain(std::vector<std::string> arguments);

@@ -55,6 +55,7 @@ constexpr Command kCommands[] = {
     {"workflows", "lists workflows, shows their steps, and cancels or retries one", RunWorkflows},
     {"erase", "removes the stored content of a grain for good", RunErase},
     {"down", "removes a node from its cluster", RunDown},
+    {"dismiss", "ends the report of a lost node or actor", RunDismiss},
     {"accept-loss", "lets grains continue after their store has lost state", RunAcceptLoss},
     {"repair", "finds damaged records, and sets them aside", RunRepair},
     {"add-layouts", "lets stored states record the names of their fields", RunAddLayouts},

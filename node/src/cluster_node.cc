@@ -30,6 +30,7 @@
 #include "process/systemd_notifier.h"
 #include "quarantine/node_quarantine.h"
 #include "quern/admin/http_port.h"
+#include "quern/admin/internal/timeline_sources.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/cluster/internal/stored_grains.h"
 #include "quern/gossip/gossip.h"
@@ -118,6 +119,7 @@ class ClusterNode::Impl {
   Status StartSystem();
   Status PrepareSystem();
   Status StartAdminPort();
+  StateCatalog* CatalogOfNotes();
   Status StartQuarantine();
   Status StartHttpPort();
   Status Join();
@@ -388,6 +390,10 @@ Status ClusterNode::Impl::StartAdminPort() {
                                 .members_file = members_file_.get(),
                                 .gateways_file = gateways_file_.get()},
       *std::move(thread));
+  auto& timeline = system_->Service<admin::TimelinePlace>();
+  if (url_.kind != ControlPlaneUrl::Kind::kEmbedded) timeline.plane = records_.get();
+  if (global_ != nullptr) timeline.plane = global_.get();  // it outlasts a datacenter
+  timeline.catalog = CatalogOfNotes();
   admin_host_ = std::make_unique<internal::AdminHost>(options_, *source_, *membership_, wire_);
   auto server = admin_host_->StartServer(*system_, rows_);
   if (!server.ok()) return server.status();
@@ -397,17 +403,18 @@ Status ClusterNode::Impl::StartAdminPort() {
   return absl::OkStatus();
 }
 
+// An embedded control plane ends with its process, so the state store takes its place.
+StateCatalog* ClusterNode::Impl::CatalogOfNotes() {
+  if (url_.kind != ControlPlaneUrl::Kind::kEmbedded) return nullptr;
+  if (options_.system.state_store != nullptr)
+    return dynamic_cast<StateCatalog*>(options_.system.state_store);
+  if (stores_.own().catalog != nullptr) return stores_.own().catalog.get();
+  return source_->IsDurable() ? source_->Catalog() : nullptr;
+}
+
 Status ClusterNode::Impl::StartQuarantine() {
-  internal::NodeQuarantine::Stores stores;
-  if (url_.kind != ControlPlaneUrl::Kind::kEmbedded) {
-    stores.plane = records_.get();
-  } else if (options_.system.state_store != nullptr) {
-    stores.catalog = dynamic_cast<StateCatalog*>(options_.system.state_store);
-  } else if (stores_.own().catalog != nullptr) {
-    stores.catalog = stores_.own().catalog.get();
-  } else if (source_->IsDurable()) {
-    stores.catalog = source_->Catalog();
-  }
+  internal::NodeQuarantine::Stores stores{.catalog = CatalogOfNotes()};
+  if (url_.kind != ControlPlaneUrl::Kind::kEmbedded) stores.plane = records_.get();
   return quarantine_.Start(*system_, options_, stores,
                            [this] { return membership_->Describe().view; });
 }

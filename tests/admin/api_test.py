@@ -223,6 +223,38 @@ class TroubleTest(NodeTest):
         self.assertIn("/clerk/frail0: its supervisor allows only 1 restart", problem["text"])
         self.assertIn("actor_given_up", [event["type"] for event in a.get("timeline")["events"]])
 
+    def test_an_actor_that_was_given_up_is_reported_until_it_is_spawned_again_or_dismissed(self):
+        (a,) = self.cluster("a")
+        for prefix in ("needed", "spare"):
+            a.ask("/clerk", "Fill", {"actors": 1, "prefix": prefix})
+            a.tell(f"/clerk/{prefix}0", "Spin", {"ms": -1})
+            a.ask(f"/clerk/{prefix}0", "Sleep")
+            a.tell(f"/clerk/{prefix}0", "Spin", {"ms": -1})
+        until(lambda: [p for p in a.problems("actors_given_up") if p["text"].startswith("2 actors")], "both reports")
+        until(lambda: not a.get("actors", path="/clerk/needed0")["actors"], "the stop")
+
+        a.ask("/clerk", "Fill", {"actors": 1, "prefix": "needed"})
+
+        until(lambda: [p["subject"] for p in a.problems("actors_given_up")] == ["/clerk/spare0"], "the end of one report")
+        self.assertRefused(404, "reports no actor", a.post, "dismiss", subject="/clerk/spare")
+        a.post("dismiss", subject="/clerk")
+        self.assertEqual(a.problems("actors_given_up"), [])
+
+    def test_a_lost_node_is_reported_after_a_restart_of_all_others_until_it_is_replaced(self):
+        url = self.broker("shared").url()
+        a, b = self.cluster("a", "b", control_plane=url)
+        b.kill()
+        until(lambda: a.problems("node_lost"), "the report")
+        a.end(PATIENCE)
+
+        (a,) = self.cluster("a", control_plane=url)
+
+        until(lambda: [p["subject"] for p in a.problems("node_lost")] == ["b"], "the stored report")
+        events = [(e["type"], e["subject"]) for e in a.get("timeline")["events"] if e["type"] != "coordinator"]
+        self.assertEqual(events, [("joined", "a"), ("left", "a"), ("evicted", "b"), ("joined", "b"), ("joined", "a")])
+        self.start("successor", control_plane=url, allow_old_nats_server="yes").serving()
+        until(lambda: not a.problems("node_lost"), "the end of the report")
+
     def test_a_paused_node_is_named_and_a_killed_one_is_on_the_timeline(self):
         a, b, c = self.cluster("a", "b", "c", expected_members=3, lease="1min")
         c.signal(signal.SIGSTOP)

@@ -40,7 +40,7 @@ COMMANDS = {
 }
 NEED_DATACENTERS = ("label",)  # datacenters_test.py has these
 NEED_A_STATE = ("state", "erase", "drop-subscription", "free")  # state_test.py, erase_test.py, repairs_test.py and quarantine_test.py have them
-REMOVE_NODES = ("down", "end")  # they remove a node or an activation; commands_test.py has them
+REMOVE_NODES = ("down", "end", "dismiss")  # they remove a node, an activation or a report; repairs_test.py has them
 WITHOUT_NODE = ("new", "deploy", "keys", "certificates", "replicas", "backup", "restore", "migrate", "repair", "completion", "manual", "dev")
 
 

@@ -129,6 +129,19 @@ class DownTest(CommandTest):
         self.assertIn("an operator has declared its exit", self.cluster.log("a") + self.cluster.log("c"))
         self.assertEqual(self.quern("down", "b", "--exited").stdout, "b was removed before.\n")
 
+    def test_a_lost_node_is_a_warning_until_it_is_dismissed(self):
+        self.cluster.nodes["b"].kill()
+        self.cluster.nodes["b"].wait()
+        self.quern("down", "b", "--exited")
+        until("the report", lambda: "quern dismiss b" in " ".join(run("check", env=self.variables).stdout.split()))
+        self.assertIn('no node "a" is reported as lost', self.quern("dismiss", "a", code=3).stderr)
+        self.assertIn("QUERN_ADMIN_WRITABLE", self.quern("dismiss", "b", "--admin", self.cluster.addresses["c"], code=1).stderr)
+
+        self.assertEqual(self.quern("dismiss", "B").stdout, "The loss of b is no longer reported.\n")
+
+        until("its end on another node", lambda: '"node_lost"' not in run("check", "--json", "--admin", self.cluster.addresses["c"]).stdout)
+        self.assertRegex(self.quern("timeline").stdout, r"(?s)change +b .*dismissal.*evicted +b ")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -89,9 +89,12 @@ std::string WaitsText(const v1::WaitsResponse& response, const Terminal& termina
                    {"NODE", kMinor},
                    {"HANDLES", kMinor},
                    {"ASKED", kMinor}});
+  const auto titled = [](const std::string& target, const std::string& title) {
+    return title.empty() ? target : target + " (" + title + ")";
+  };
   for (const v1::Wait& wait : response.waits()) {
-    table.Add({{wait.target(), wait.in_cycle() ? Tone::kBad : Tone::kPlain},
-               wait.waits_for(),
+    table.Add({{titled(wait.target(), wait.title()), wait.in_cycle() ? Tone::kBad : Tone::kPlain},
+               titled(wait.waits_for(), wait.waits_for_title()),
                MillisText(wait.waited_ms()),
                wait.has_queued() ? CountText(wait.queued()) : "?",
                wait.node(),

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "local/given_up_actors.h"
 #include "local/health.h"
 #include "local/timeline.h"
 #include "local/waiting_work.h"
@@ -27,6 +28,7 @@ struct LocalNode {
   Inspector& inspector = system.Service<Inspector>();
   Health health{system, host, facts};
   Timeline timeline{system, facts};
+  GivenUpActors given_up{system};
   WaitingWork waiting_work{system, facts};
 };
 

@@ -7,6 +7,7 @@
 
 #include "methods/method.h"
 #include "methods/own_parts.h"
+#include "quern/admin/http_port.h"
 #include "quern/runtime/call_metrics.h"
 
 namespace quern::admin {
@@ -17,8 +18,10 @@ std::string CallsCursor(const v1::MessageCalls& row) {
 }
 
 Status ListCalls(const Call& call, const v1::CallsRequest& request, v1::CallsResponse& response) {
-  for (const CallStats& stats : CallStatsOf(call.node.system.Metrics())) {
-    if (request.without_own() && IsOwnClass(stats.kind)) continue;
+  const MetricsSnapshot metrics = call.node.system.Metrics();
+  response.set_http_refusals_total(metrics.Value(metric_names::kHttpRefusals));
+  for (const CallStats& stats : CallStatsOf(metrics)) {
+    if (request.without_own() && IsOwnCall(call.node.system, stats)) continue;
     v1::MessageCalls row;
     row.set_kind(stats.kind);
     row.set_message(stats.message);

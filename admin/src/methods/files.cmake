@@ -1,5 +1,6 @@
 # The reports of one node, and the calls of the API.
 set(method_srcs
+    src/local/given_up_actors.cc
     src/local/health.cc
     src/local/node_metrics.cc
     src/local/timeline.cc
@@ -14,6 +15,7 @@ set(method_srcs
     src/methods/history.cc
     src/methods/layouts.cc
     src/methods/listings.cc
+    src/methods/losses.cc
     src/methods/method.cc
     src/methods/overview.cc
     src/methods/parked.cc

@@ -7,10 +7,13 @@
 #include <set>
 #include <tuple>
 
+#include <absl/strings/match.h>
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_format.h>
 
+#include "base/fields.h"
 #include "base/text.h"
+#include "methods/losses.h"
 #include "methods/method.h"
 
 namespace quern::admin {
@@ -58,15 +61,23 @@ void ReduceDeadLetters(const v1::DeadLettersRequest& request, v1::DeadLettersRes
 
 // ---- Timeline
 
+// Returns the time before which the events of a page are.
+StatusOr<double> EndOfPage(const v1::TimelineRequest& request) {
+  double before_ms = std::numeric_limits<double>::max();
+  if (request.after().empty() || absl::SimpleAtod(request.after(), &before_ms)) return before_ms;
+  return absl::InvalidArgumentError("`after` must be the `next` of the previous page");
+}
+
+double EventMilliseconds(int64_t unix_us) { return static_cast<double>(unix_us) / 1000; }
+
 Status ListEvents(const Call& call, const v1::TimelineRequest& request,
                   v1::TimelineResponse& response) {
-  double before_ms = std::numeric_limits<double>::max();
-  if (!request.after().empty() && !absl::SimpleAtod(request.after(), &before_ms)) {
-    return absl::InvalidArgumentError("`after` must be the `next` of the previous page");
-  }
+  const StatusOr<double> before_ms = EndOfPage(request);
+  if (!before_ms.ok()) return before_ms.status();
   for (const Timeline::Event& event : call.node.timeline.Events()) {
-    const double time_ms = Milliseconds(event.time.time_since_epoch());
-    if (time_ms >= before_ms) continue;
+    const double time_ms =
+        EventMilliseconds(event.time.time_since_epoch() / std::chrono::microseconds(1));
+    if (time_ms >= *before_ms) continue;
     v1::Event& row = *response.add_events();
     row.set_time_ms(time_ms);
     row.set_type(std::string(event.type));
@@ -74,6 +85,7 @@ Status ListEvents(const Call& call, const v1::TimelineRequest& request,
     row.set_text(event.text);
     row.set_node(call.node.name);
     row.set_count(event.count);
+    row.set_id(event.id);
   }
   return absl::OkStatus();
 }
@@ -109,6 +121,48 @@ void ReduceEvents(const v1::TimelineRequest& request, v1::TimelineResponse& resp
             [](const v1::Event& row) { return -row.time_ms(); });
 }
 
+// A node is named with or without its datacenter. The loss of a datacenter also belongs to that one.
+bool IsSelected(const Call& call, const v1::TimelineRequest& request,
+                const v1::StoredEvent& event) {
+  const std::string& datacenter = request.datacenter();
+  if (request.node().empty()) {
+    return datacenter.empty() || absl::EqualsIgnoreCase(datacenter, event.datacenter()) ||
+           (event.type().starts_with("datacenter_") &&
+            absl::EqualsIgnoreCase(datacenter, event.subject()));
+  }
+  const std::string full =
+      FullName(datacenter.empty() ? call.node.facts.datacenter : datacenter, request.node());
+  return absl::EqualsIgnoreCase(event.node(), full) ||
+         absl::EqualsIgnoreCase(event.node(), request.node());
+}
+
+// A running node has the better copy of an event, except for the time of an eviction.
+void AddStoredEvents(const Call& call, const v1::TimelineRequest& request,
+                     v1::TimelineResponse& response) {
+  const v1::StoredTimeline record = ReadStoredTimeline(call);
+  const double before_ms = EndOfPage(request).value_or(0);
+  auto& rows = *response.mutable_events();
+  for (const auto* events : {&record.of_members(), &record.others()}) {
+    for (const v1::StoredEvent& event : *events) {
+      const auto is_it = [&](const v1::Event& row) { return row.id() == event.id(); };
+      const bool is_shown = std::ranges::any_of(rows, is_it);
+      if (is_shown ? event.type() != "evicted" : !IsSelected(call, request, event)) continue;
+      rows.erase(std::remove_if(rows.begin(), rows.end(), is_it), rows.end());
+      if (EventMilliseconds(event.time_unix_us()) >= before_ms) continue;
+      v1::Event& row = *rows.Add();
+      row.set_time_ms(EventMilliseconds(event.time_unix_us()));
+      row.set_type(event.type());
+      row.set_subject(event.subject());
+      row.set_text(event.text());
+      row.set_node(event.node());
+      row.set_count(event.count());
+      row.set_id(event.id());
+    }
+  }
+  ReduceEvents(request, response);
+  CleanTexts(response);
+}
+
 std::string EventCursor(const v1::Event& row) { return absl::StrFormat("%.3f", row.time_ms()); }
 
 }  // namespace
@@ -120,6 +174,7 @@ constinit const Method kDeadLetters = {.name = "DeadLetters",
 constinit const Method kTimeline = {.name = "Timeline",
                                     .answer = kTyped<ListEvents>,
                                     .reduce = kTyped<ReduceEvents>,
+                                    .finish = kTyped<AddStoredEvents>,
                                     .rows = "events",
                                     .cursor = kTyped<EventCursor>};
 

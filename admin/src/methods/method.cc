@@ -98,6 +98,7 @@ std::span<const Method* const> Methods() {
                                           &kDropSubscription,
                                           &kFreeGrain,
                                           &kDown,
+                                          &kDismiss,
                                           &kErase};
   return kMethods;
 }

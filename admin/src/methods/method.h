@@ -120,7 +120,7 @@ extern const Method kTop, kStack, kWaits, kDeadLetters, kTimeline;
 extern const Method kExplain, kDescribe, kAsk, kTell, kBench;
 extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain, kEndGrain, kFreeGrain, kDown;
 extern const Method kDatacenters, kDrainDatacenter, kLabelDatacenter;
-extern const Method kAcceptLoss, kAddLayouts, kErase, kStoredState;
+extern const Method kAcceptLoss, kAddLayouts, kDismiss, kErase, kStoredState;
 extern const Method kParked, kReplayParked, kDiscardParked, kDropSubscription, kWorkflows;
 
 }  // namespace quern::admin

@@ -12,9 +12,11 @@
 #include "base/text.h"
 #include "local/node_metrics.h"
 #include "methods/datacenters.h"
+#include "methods/losses.h"
 #include "methods/own_parts.h"
 #include "methods/problems.h"
 #include "methods/wait_graph.h"
+#include "quern/admin/http_port.h"
 #include "quern/runtime/call_metrics.h"
 #include "quern/runtime/metric_names.h"
 #include "quern/version.h"
@@ -26,9 +28,21 @@ constexpr size_t kLongWaitsMax = 50;
 constexpr size_t kLongWaitsShown = 10;
 constexpr Duration kLongWait = std::chrono::seconds(1);
 
-void AddServiceCounts(const MetricsSnapshot& metrics, v1::Counts& counts) {
+void AddHttpCounts(const MetricsSnapshot& metrics, v1::Counts& counts) {
+  for (const Metric& metric : metrics.metrics) {
+    if (metric.name != metric_names::kHttpResponses) continue;
+    counts.set_http_responses_total(counts.http_responses_total() + metric.value);
+    if (metric.label_value.starts_with('4'))
+      counts.set_http_client_errors_total(counts.http_client_errors_total() + metric.value);
+    if (metric.label_value.starts_with('5'))
+      counts.set_http_server_errors_total(counts.http_server_errors_total() + metric.value);
+  }
+  counts.set_http_refusals_total(metrics.Value(metric_names::kHttpRefusals));
+}
+
+void AddServiceCounts(const System& system, const MetricsSnapshot& metrics, v1::Counts& counts) {
   for (const CallStats& stats : CallStatsOf(metrics)) {
-    if (IsOwnClass(stats.kind)) continue;
+    if (IsOwnCall(system, stats)) continue;
     counts.set_calls_total(counts.calls_total() + static_cast<double>(stats.calls));
     counts.set_call_errors_total(counts.call_errors_total() + static_cast<double>(stats.errors));
     counts.set_timed_calls_total(counts.timed_calls_total() + static_cast<double>(stats.timed()));
@@ -40,7 +54,7 @@ void AddServiceCounts(const MetricsSnapshot& metrics, v1::Counts& counts) {
   counts.set_store_ms_total(metrics.Value(metric_names::kStoreSeconds) * 1000);
 }
 
-v1::Counts CountsOf(const MetricsSnapshot& metrics, size_t waiting_handlers) {
+v1::Counts CountsOf(const System& system, const MetricsSnapshot& metrics, size_t waiting_handlers) {
   v1::Counts counts;
   counts.set_actors(metrics.Value(kActors));
   counts.set_grains(metrics.Value(kGrains));
@@ -57,7 +71,8 @@ v1::Counts CountsOf(const MetricsSnapshot& metrics, size_t waiting_handlers) {
   counts.set_bytes_received_total(metrics.Value(kBytesReceived));
   counts.set_cpu_ms_total(std::round(metrics.Value(kCpuSeconds) * 1000));
   counts.set_resident_bytes(metrics.Value(kResidentBytes));
-  AddServiceCounts(metrics, counts);
+  AddServiceCounts(system, metrics, counts);
+  AddHttpCounts(metrics, counts);
   return counts;
 }
 
@@ -93,7 +108,7 @@ Status Answer(const Call& call, const v1::OverviewRequest& request,
   std::vector<WaitingHandler> waits = node.inspector.Waits(call.patience());
   std::erase_if(waits, IsFeed);
   const MetricsSnapshot metrics = NodeMetrics(node);
-  *response.mutable_total() = CountsOf(metrics, waits.size());
+  *response.mutable_total() = CountsOf(node.system, metrics, waits.size());
   response.set_nodes_answered(1);
   if (!node.facts.datacenter.empty()) {
     v1::Datacenter& own = *response.add_datacenters();
@@ -150,6 +165,7 @@ void Finish(const Call& call, const v1::OverviewRequest& /*request*/,
   response.set_time_ms(Milliseconds(SystemClock().WallNow().time_since_epoch()));
   FinishDatacenters(call, response);
   AddProblemsOfCluster(call.node, response);
+  AddLostNodes(call, response);
   ReduceProblems(response);
   KeepFirst(kLongWaitsShown, *response.mutable_long_waits(),
             [](const v1::Wait& wait) { return !wait.in_cycle(); });

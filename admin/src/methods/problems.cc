@@ -15,6 +15,7 @@
 #include "base/process_usage.h"
 #include "base/text.h"
 #include "methods/durable_problems.h"
+#include "methods/losses.h"
 #include "methods/member_servers.h"
 #include "methods/memory_problem.h"
 #include "methods/parked.h"
@@ -36,7 +37,6 @@ using absl::StrCat;
 
 constexpr size_t kProblemsMax = 50;
 constexpr Duration kRecent = std::chrono::minutes(1);
-constexpr Duration kRecentLoss = std::chrono::minutes(5);
 constexpr Duration kLongAsk = std::chrono::seconds(10);
 constexpr size_t kLongMailbox = 1'000;
 constexpr size_t kSpareDescriptorsMin = 32;
@@ -155,16 +155,16 @@ void CheckHandlers(LocalNode& node, const std::vector<WaitingHandler>& waits,
   };
   if (const auto longest = std::ranges::find_if(waits, is_long); longest != waits.end()) {
     problems.Add(kWarning, "long_wait",
-                 StrCat(longest->target, " has waited for the answer to ", longest->asked, " for ",
-                        Seconds(longest->waited)),
+                 StrCat(NameWithTitle(node, longest->target), " has waited for the answer to ",
+                        longest->asked, " for ", Seconds(longest->waited)),
                  "See all waits with: quern waits");
   }
   const auto fullest = std::ranges::max_element(waits, {}, &WaitingHandler::queued);
   if (fullest != waits.end() && fullest->queued.value_or(0) >= kLongMailbox) {
-    problems.Add(
-        kWarning, "backlog",
-        StrCat(*fullest->queued, " or more messages wait behind a handler of ", fullest->target),
-        "See the longest mailboxes with: quern top --sort queued");
+    problems.Add(kWarning, "backlog",
+                 StrCat(*fullest->queued, " or more messages wait behind a handler of ",
+                        NameWithTitle(node, fullest->target)),
+                 "See the longest mailboxes with: quern top --sort queued");
   }
 }
 
@@ -185,20 +185,9 @@ void CheckDeadLetters(LocalNode& node, const Problems& problems) {
 
 void CheckTimeline(LocalNode& node, const Problems& problems) {
   const WallTime now = SystemClock().WallNow();
-  const std::vector<Timeline::Event> events = node.timeline.Events();
   size_t failures = 0;
   std::string last;
-  for (const Timeline::Event& event : events) {
-    const auto has_returned = [&](const Timeline::Event& later) {
-      return later.type == "joined" && later.subject == event.subject && later.time > event.time;
-    };
-    if (event.type == "evicted" && now - event.time < kRecentLoss &&
-        std::ranges::none_of(events, has_returned)) {
-      Problems{problems.overview}.Add(kWarning, "node_lost",
-                                      event.subject + " was evicted within the last five minutes",
-                                      "Its grains continue on other nodes, if any host their "
-                                      "kinds. Its log says why it has ended.");
-    }
+  for (const Timeline::Event& event : node.timeline.Events()) {
     if (event.type.ends_with("_failed") && now - event.time < kRecent) {
       failures += event.count;
       last = event.subject + ": " + event.text;
@@ -208,24 +197,6 @@ void CheckTimeline(LocalNode& node, const Problems& problems) {
   problems.Add(kWarning, "failures",
                StrCat(Counted(failures, "failure"), " within a minute, such as ", last),
                "See them with: quern timeline");
-}
-
-// Such an actor does not return by itself, so the report lasts longer than that of its failures.
-void CheckGivenUpActors(LocalNode& node, const Problems& problems) {
-  const WallTime now = SystemClock().WallNow();
-  size_t count = 0;
-  std::string last;
-  for (const Timeline::Event& event : node.timeline.Events()) {
-    if (event.type != "actor_given_up" || now - event.time >= kRecentLoss) continue;
-    count += event.count;
-    last = event.subject + ": " + event.text;
-  }
-  if (count == 0) return;
-  problems.Add(
-      kWarning, "actors_given_up",
-      StrCat(Counted(count, "actor"), " failed and stopped within five minutes, such as ", last),
-      "See the failures with: quern timeline. Only the program can spawn such an actor "
-      "again.");
 }
 
 // A mistyped successor would otherwise show only when the datacenter is lost.
@@ -363,7 +334,7 @@ void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
   CheckHandlers(node, waits, problems);
   CheckDeadLetters(node, problems);
   CheckTimeline(node, problems);
-  CheckGivenUpActors(node, problems);
+  AddGivenUpActors(node, overview);
   CheckSuccessors(node, overview);
 }
 

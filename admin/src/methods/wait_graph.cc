@@ -5,11 +5,33 @@
 #include <string>
 #include <utility>
 
+#include <absl/strings/match.h>
+#include <absl/strings/str_replace.h>
+
 #include "base/text.h"
 #include "quern/cluster/actor_address.h"
 
 namespace quern::admin {
 namespace {
+
+// Says what the local actor at `target` is, if its name was generated. Otherwise it returns "".
+std::string TitleOf(LocalNode& node, const std::string& target) {
+  constexpr std::pair<std::string_view, std::string_view> kOwnTitles[] = {
+      {"quern::workflow::", "the run of a workflow"},
+      {"quern::outbox::", "the sender of an outbox"},
+      {"quern::delivery::", "a reliable delivery"},
+      {"quern::schedule::", "the keeper of schedules"},
+      {"quern::channel::", "a subscription or channel"}};
+  if (!target.starts_with('/') || !absl::StrContains(target, "/$")) return "";
+  const std::vector<ListedActor> found = node.inspector.Actors(
+      {.path = target, .depth = ActorQuery::Depth::kItself}, Duration::zero());
+  if (found.empty()) return "an actor that has ended";
+  const std::string& name = found.front().info.actor_class;
+  for (const auto& [prefix, title] : kOwnTitles) {
+    if (name.starts_with(prefix)) return std::string(title);
+  }
+  return absl::StrReplaceAll(name, {{"(anonymous namespace)::", ""}, {"{anonymous}::", ""}});
+}
 
 // Sets the target of a wait, which is KIND/KEY, a local path, or the address of an actor on another node.
 void SetTarget(const LocalNode& node, const cluster::ViewInfo& view, const std::string& target,
@@ -50,7 +72,14 @@ void AddWaits(LocalNode& node, const std::vector<WaitingHandler>& handlers, size
     row.set_blocks(handler.blocks);
     if (handler.queued.has_value()) row.set_queued(static_cast<uint32_t>(*handler.queued));
     SetTarget(node, view, handler.waits_for, row);
+    row.set_title(TitleOf(node, handler.target));
+    row.set_waits_for_title(TitleOf(node, handler.waits_for));
   }
+}
+
+std::string NameWithTitle(LocalNode& node, const std::string& target) {
+  const std::string title = TitleOf(node, target);
+  return title.empty() ? target : target + " (" + title + ")";
 }
 
 // Each actor has one edge, so a walk from any vertex ends in at most one cycle.

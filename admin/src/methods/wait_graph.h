@@ -3,6 +3,7 @@
 #ifndef QUERN_ADMIN_SRC_METHODS_WAIT_GRAPH_H_
 #define QUERN_ADMIN_SRC_METHODS_WAIT_GRAPH_H_
 
+#include <string>
 #include <vector>
 
 #include "methods/method.h"
@@ -14,6 +15,9 @@ using WaitRows = google::protobuf::RepeatedPtrField<v1::Wait>;
 // Adds the first `count` of `handlers`, which run on `node`, to `rows`.
 void AddWaits(LocalNode& node, const std::vector<WaitingHandler>& handlers, size_t count,
               WaitRows& rows);
+
+// Returns a target for a sentence. An actor without a given name gets its class: "/$4A (shop::Shelf)".
+std::string NameWithTitle(LocalNode& node, const std::string& target);
 
 // Marks the rows that are in a cycle, and returns the cycles. An ask counts only if it blocks its actor, and if
 // it is older than the default time of an answer, because the nodes were not looked at in the same moment.

@@ -4,8 +4,10 @@
 #include <cstdlib>
 #include <utility>
 
+#include "quern/admin/internal/timeline_sources.h"
 #include "quern/cluster/run_and_wait.h"
 #include "quern/runtime/check.h"
+#include "quern/runtime/event_stream.h"
 #include "quern/support/backoff.h"
 #include "quern/support/cause.h"
 
@@ -125,12 +127,12 @@ Status MembershipKeeper::Start(Duration timeout) {
     auto started = datacenter::Node::Start(system_, std::move(options));
     if (!started.ok()) return started.status();
     joined_.datacenter = *std::move(started);
-    if (options_.gateways_file != nullptr) {
-      datacenter::Registry* const registry = joined_.datacenter->registry();
-      registry->Observe([this, registry] {
+    datacenter::Registry* const registry = joined_.datacenter->registry();
+    registry->Observe([this, registry] {
+      if (options_.gateways_file != nullptr)
         KeepGateways(*registry, options_.node.cluster.datacenter, *options_.gateways_file);
-      });
-    }
+      system_.events().Publish(admin::DatacentersChanged{registry->All()});
+    });
   }
   cluster::Node& node =
       joined_.datacenter != nullptr ? joined_.datacenter->cluster() : *joined_.cluster;
