@@ -4,7 +4,7 @@ import { queryCluster } from './cluster.js';
 import { h } from './dom.js';
 import { count, countOf } from './format.js';
 import { stacks } from './stack.js';
-import { badge, card, facts, icon, link, loaded, muted, name, nodeLink, ownSwitch, panel, search, split, table } from './widgets.js';
+import { badge, card, facts, icon, link, loaded, muted, name, nodeLink, ownSwitch, panel, search, spaceHint, split, table, unpadded } from './widgets.js';
 
 const PAGE_ROWS = 50;
 
@@ -30,7 +30,7 @@ export function actors(page) {
   const { target, node } = page.fields;
   const finder = search({
     label: 'Path of an actor', placeholder: '/path/of/an/actor', value: target, button: 'Find',
-    submit: (text) => page.go({ target: text.trim().replace(/^(?=[^/])/, '/'), node: '' }),
+    submit: (text) => page.go({ target: unpadded(text).replace(/^(?=[^/])/, '/'), node: '' }),
   });
   const tree = loaded(queryCluster(page.query), (answer) => table(COLUMNS,
     answer.nodes.flatMap((one) => nodeRows(page, one, one.name === (node ?? answer.asked_node))),
@@ -91,7 +91,7 @@ function pageButtons(page, branch, next) {
 }
 
 function details(page, target, node) {
-  return panel(target, page.href({ target: '' }), loaded(page.query('explain', { target, node }), (answer) => [
+  return panel(target, page.href({ target: '' }), spaceHint(page, target), loaded(page.query('explain', { target, node }), (answer) => [
     facts([['Node', nodeLink(answer.node)], ['Why here', answer.why]]),
     answer.active && stacks(page, target, answer.node),
   ]));

@@ -16,6 +16,7 @@ import { map } from './map.js';
 import { charts, overview } from './overview.js';
 import { Poller } from './poller.js';
 import { href, parseRoute } from './route.js';
+import { steadily } from './steady.js';
 import { startTheme } from './theme.js';
 import { timeline } from './timeline.js';
 import { waits } from './waits.js';
@@ -46,7 +47,7 @@ const poller = new Poller(async (method, fields) => {
   const answer = await get(method, fields);
   if (method === 'overview') identity = answer;
   return answer;
-}, redraw);
+}, steadily(redraw));
 
 const switchTheme = startTheme(() => [...charts, ...callCharts].forEach((chart) => chart.repaint()));
 
@@ -57,7 +58,12 @@ function redraw() {
   poller.setActive(false);
   const content = poller.track((query) => {
     if (!identity && !['overview', 'calls', 'map', 'actors'].includes(id)) query('overview', { limit: 1 });
-    return draw({ fields, query, href: hrefWith, go: (changes) => location.assign(hrefWith(changes)), redraw });
+    try {
+      return draw({ fields, query, href: hrefWith, go: (changes) => location.assign(hrefWith(changes)), redraw });
+    } catch (error) {
+      reportError(error); // the frame is still drawn, so that the former page does not pass for this one
+      return h('p.empty.bad', { role: 'alert' }, `This page cannot show what its address names: ${error.message}`);
+    }
   });
   const { stale, unauthorized } = poller;
   poller.setActive(!document.hidden && !unauthorized);

@@ -2,9 +2,9 @@
 
 import { bucketOf, CallWindow, keyOf, timedCalls } from './call_window.js';
 import { Chart } from './chart.js';
-import { queryCluster, rates } from './cluster.js';
+import { CALLS_CHART, queryCluster, rates } from './cluster.js';
 import { h } from './dom.js';
-import { compact, count, duration, percent } from './format.js';
+import { compact, count, countOf, duration, percent } from './format.js';
 import { href } from './route.js';
 import { card, choices, empty, link, loaded, muted, name, ownSwitch, table } from './widgets.js';
 
@@ -12,13 +12,10 @@ import { card, choices, empty, link, loaded, muted, name, ownSwitch, table } fro
 const windows = { program: new CallWindow(), all: new CallWindow() };
 
 export const callCharts = [
-  { title: 'Calls per second', format: compact, series: [
-    { label: 'calls', counter: 'calls_total', tone: 'info' },
-    { label: 'errors', counter: 'call_errors_total', tone: 'bad' },
-  ] },
+  CALLS_CHART,
   { title: 'Latency of calls', format: duration, series: [{ label: 'mean', counter: 'call_ms_total', per: 'timed_calls_total', tone: 'other' }] },
   { title: 'Store calls per second', format: compact, series: [
-    { label: 'claims, saves and clears', counter: 'store_calls_total', tone: 'info' },
+    { label: 'with Quern’s own', counter: 'store_calls_total', tone: 'info' },
     { label: 'errors', counter: 'store_errors_total', tone: 'bad' },
   ] },
   { title: 'Latency of the store', format: duration, series: [{ label: 'mean', counter: 'store_ms_total', per: 'store_calls_total', tone: 'other' }] },
@@ -26,18 +23,19 @@ export const callCharts = [
 
 export function calls(page) {
   const result = page.query('calls', { limit: 200, whole: 'calls', without_own: !page.fields.own });
-  const controls = h('div.switches', null, choices(page, 'period', [['', 'Since the start'], ['minute', 'Last minute']]), ownSwitch(page));
+  const controls = h('div.switches', null, choices(page, 'period', [['', 'Since each node started'], ['minute', 'Last minute']]), ownSwitch(page));
+  const cluster = queryCluster(page.query);
   return [
-    loaded(queryCluster(page.query), () => {
+    loaded(cluster, () => {
       for (const chart of callCharts) chart.show(rates.history);
       return h('div.charts.pairs', null, callCharts.map((chart) => chart.element));
     }),
-    card('Calls by kind and message', controls, loaded(result, (answer) => messages(page, answer))),
+    card('Calls by kind and message', controls, loaded(result, (answer) => [messages(page, answer), coverage(answer, cluster.answer?.nodes ?? [])])),
   ];
 }
 
 function messages(page, answer) {
-  if (answer.calls.length === 0) return empty('No grain has been called yet.');
+  if (answer.calls.length === 0) return empty('No grain of the running nodes has been called yet.');
   const recent = page.fields.own ? windows.all : windows.program;
   recent.add(answer, performance.now());
   const lately = recent.rows;
@@ -48,6 +46,15 @@ function messages(page, answer) {
       'An ask counts from its arrival at the grain to its reply, with all waits; a tell for the time of its handler. ',
       'The last minute begins when this page is opened.'),
   ];
+}
+
+// Counters end with their process, so the totals fall when a node restarts or is lost.
+function coverage({ http_refusals_total: refusals }, nodes) {
+  const [youngest] = nodes.toSorted((a, b) => a.uptime_ms - b.uptime_ms);
+  return h('footer.muted.coverage', null,
+    refusals > 0 && h('p.bad', null, `Since the nodes started, the HTTP port has also refused ${countOf(refusals, 'request')}, which no grain got.`),
+    youngest && h('p', null, `The totals are those of the ${countOf(nodes.length, 'running node')}, and lose the share of one that ends. `,
+      `The latest start was that of ${youngest.name}, ${duration(youngest.uptime_ms)} ago.`));
 }
 
 function columns(boundsMs) {

@@ -18,12 +18,12 @@ const keyOf = (group) => `${group.message} ${group.node}`;
 
 export function deadLetters(page) {
   return loaded(page.query('dead-letters', { limit: 200 }), ({ groups, total }) => {
-    if (total === 0 && groups.length === 0) return h('div.card', null, empty('No message has become a dead letter since the nodes started.'));
+    if (total === 0 && groups.length === 0) return h('div.card', null, empty('No message has become a dead letter since the running nodes started.'));
     // The order is by name, because rows in the order of their age would change places at each poll.
     const sorted = [...groups].sort((a, b) => byName(keyOf(a), keyOf(b)));
     const reasons = [...new Set(groups.map((group) => group.reason))].sort();
     return [
-      h('p.summary', null, h('b', null, count(total)), ` since the nodes started. They still keep the ${count(sum(groups))} below.`),
+      h('p.summary', null, h('b', null, count(total)), ` since the running nodes started. They still keep the ${count(sum(groups))} below.`),
       reasons.map((reason) => reasonCard(reason, sorted.filter((group) => group.reason === reason))),
     ];
   });

@@ -4,13 +4,13 @@ import { h } from './dom.js';
 import { byName, count, duration } from './format.js';
 import { stacks } from './stack.js';
 import { storedState } from './state.js';
-import { badge, card, empty, facts, link, loaded, muted, name, nodeLink, pager, panel, search, split, table } from './widgets.js';
+import { badge, card, empty, facts, link, loaded, muted, name, nodeLink, pager, panel, search, spaceHint, split, table, unpadded } from './widgets.js';
 
 export function grains(page) {
   const { kind, node, target } = page.fields;
   const finder = search({
     label: 'Kind and key of a grain', placeholder: 'kind/key', value: target, button: 'Why here?',
-    submit: (text) => page.go({ target: text.trim() }),
+    submit: (text) => page.go({ target: unpadded(text) }),
   });
   return split([
     card('Active grains by kind and node', finder, loaded(page.query('kinds', { limit: 200, whole: 'kinds' }), (answer) => heatMap(page, answer))),
@@ -64,7 +64,7 @@ function list(page) {
 }
 
 function details(page, target) {
-  return panel(target, page.href({ target: '' }), loaded(page.query('explain', { target }), (answer) => [
+  return panel(target, page.href({ target: '' }), spaceHint(page, target), loaded(page.query('explain', { target }), (answer) => [
     facts([
       ['State', answer.active ? badge('active', 'good') : badge('not active')],
       ['Node', nodeLink(answer.node)],

@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { compact, count, percent } from './format.js';
 import { stacks } from './stack.js';
-import { card, choices, empty, facts, link, loaded, meter, muted, name, nodeLink, ownSwitch, panel, split, table, targetLink } from './widgets.js';
+import { card, choices, empty, facts, link, loaded, meter, muted, name, nodeLink, ownSwitch, panel, split, table, targetLink, titled } from './widgets.js';
 
 const QUEUED_MAX = 10_000; // nodes count no further
 
@@ -33,7 +33,7 @@ function columns(page, spots, sort) {
     return { title, class: own === sort ? 'number' : 'number minor', cell };
   };
   return [
-    { title: 'Actor or grain', cell: ({ target, node }) => link(page.href({ target, node }), name(target)) },
+    { title: 'Actor or grain', cell: ({ target, node, actor_class: type }) => link(page.href({ target, node }), titled(target, /^(\/.*)?\/\$/s.test(target) && type)) },
     { title: 'Class', class: 'minor', cell: (spot) => muted(name(spot.actor_class)) },
     { title: 'Node', class: 'minor', cell: (spot) => nodeLink(spot.node) },
     ...MEASURES.map(measureColumn),

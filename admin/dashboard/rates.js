@@ -12,7 +12,7 @@ export const RECENT_SAMPLES = 40;
 
 export class Rates {
   #latest = null;
-  #samples = new Map(); // by node: {node, seenAt, rates, turns}
+  #samples = new Map(); // by node: {node, seenAt, rates, calls}
 
   // The sums over all nodes, oldest first: {time, rates}. `rates` is empty in a gap.
   history = [];
@@ -30,8 +30,9 @@ export class Rates {
     const total = {};
     for (const node of answer.nodes) {
       const rates = ratesBetween(this.#samples.get(node.name)?.node, node);
-      const turns = [...this.recentTurnsOf(node.name), rates.turns_total].filter(Number.isFinite).slice(-RECENT_SAMPLES);
-      this.#samples.set(node.name, { node, seenAt: time, rates, turns });
+      if ('calls_total' in rates) rates.all_calls_total = rates.calls_total + (rates.http_refusals_total ?? 0);
+      const calls = [...this.recentCallsOf(node.name), rates.all_calls_total].filter(Number.isFinite).slice(-RECENT_SAMPLES);
+      this.#samples.set(node.name, { node, seenAt: time, rates, calls });
       for (const [name, rate] of Object.entries(rates)) total[name] = (total[name] ?? 0) + rate;
     }
     for (const [name, { seenAt }] of this.#samples) {
@@ -40,14 +41,15 @@ export class Rates {
     this.history = [...this.history.filter((point) => time - point.time <= HISTORY_MS), { time, rates: total }];
   }
 
-  // Returns the rates of a node by the names of its counters. They are missing until it has answered twice.
+  // Returns the rates of a node by the names of its counters, and `all_calls_total` with the refused calls. They are
+  // missing until it has answered twice.
   of(name) {
     return this.#samples.get(name)?.rates ?? {};
   }
 
-  // Returns the latest rates of a node's turns, oldest first.
-  recentTurnsOf(name) {
-    return this.#samples.get(name)?.turns ?? [];
+  // Returns the latest rates of a node's calls, oldest first.
+  recentCallsOf(name) {
+    return this.#samples.get(name)?.calls ?? [];
   }
 }
 

@@ -1,4 +1,4 @@
-// Recent events, as marks along an axis of time and as a list.
+// The events of the cluster, as marks along an axis of time and as a list.
 
 import { h } from './dom.js';
 import { clock, count, day, words } from './format.js';
@@ -9,14 +9,14 @@ const TICKS = [0, 0.25, 0.5, 0.75, 1];
 
 // The last lane also takes the types that a later version adds.
 const LANES = [
-  { id: 'members', title: 'Members', types: ['joined', 'drained', 'left', 'evicted', 'coordinator'] },
+  { id: 'members', title: 'Members', types: ['joined', 'drained', 'left', 'evicted', 'coordinator', 'datacenter_lost', 'datacenter_back'] },
   { id: 'grains', title: 'Grains', types: ['grains_moved', 'move_failed', 'activation_failed'] },
   { id: 'handlers', title: 'Handlers', types: ['worker_held', 'actor_failed', 'actor_given_up'] },
   { id: 'changes', title: 'Changes', types: ['change'] },
 ];
 
 const TONES = {
-  joined: 'good', drained: 'warn', left: 'warn', worker_held: 'warn',
+  joined: 'good', datacenter_back: 'good', datacenter_lost: 'bad', drained: 'warn', left: 'warn', worker_held: 'warn',
   evicted: 'bad', move_failed: 'bad', activation_failed: 'bad', actor_failed: 'bad', actor_given_up: 'bad',
 };
 

@@ -4,8 +4,9 @@
 // Grains have one name in the whole cluster; the path of an actor is unique only on its node.
 const idOf = (target, node) => (target.startsWith('/') ? `${node} ${target}` : target);
 
-// Returns {vertices, edges, columns, rows} for the waits of the API. A vertex is {id, target, node, column, row, inCycle},
-// and an edge is {from, to, wait, isBack}. Components with a cycle come first. The order of the waits has no influence.
+// Returns {vertices, edges, columns, rows} for the waits of the API. A vertex is {id, target, title, node, column, row,
+// inCycle}, and an edge is {from, to, wait, isBack}. Components with a cycle come first. The order of the waits has
+// no influence.
 export function layOut(waits) {
   const vertices = new Map();
   const vertexOf = (target, node) => {
@@ -18,6 +19,8 @@ export function layOut(waits) {
   for (const wait of waits.filter((one) => one.waits_for).sort((a, b) => order(a).localeCompare(order(b)))) {
     const from = Object.assign(vertexOf(wait.target, wait.node), { node: wait.node });
     const to = vertexOf(wait.waits_for, wait.waits_for.startsWith('/') ? wait.waits_for_node || wait.node : '');
+    from.title ||= wait.title;
+    to.title ||= wait.waits_for_title;
     from.inCycle ||= wait.in_cycle;
     if (from.outgoing.some((edge) => edge.to === to)) continue;
     const edge = { from, to, wait, isBack: false };

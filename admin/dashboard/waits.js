@@ -4,7 +4,7 @@ import { h } from './dom.js';
 import { count, duration } from './format.js';
 import { stacks } from './stack.js';
 import { layOut } from './wait_graph.js';
-import { badge, card, choices, empty, facts, icon, link, loaded, muted, name, nodeLink, panel, split, table, targetLink } from './widgets.js';
+import { badge, card, choices, empty, facts, icon, link, loaded, muted, name, nodeLink, panel, split, table, targetLink, titled } from './widgets.js';
 
 const GRAPH_WAITS_MAX = 24;
 const THRESHOLDS = [['1000', 'Over 1 s'], ['100', 'Over 100 ms'], ['0', 'All']];
@@ -46,7 +46,7 @@ function picture(page, { vertices, edges, columns, rows }) {
     return h('a.vertex', {
       key: vertex.id, class: vertex.inCycle && 'bad', href: page.href({ target: vertex.target, node: vertex.node }), title: vertex.target,
       style: { left: `${x}px`, top: `${y}px`, width: `${BOX.width}px`, height: `${BOX.height}px` },
-    }, name(vertex.target), muted(vertex.node));
+    }, name(vertex.title || vertex.target), muted(vertex.node));
   };
   return h('div.scroll', null, h('div.graph', null, h('svg', { ...size, 'aria-hidden': 'true' }, [...edges].reverse().map(arrow)), vertices.map(box)));
 }
@@ -66,11 +66,11 @@ function arrow({ from, to, wait, isBack }) {
 function list(page, { waits: rows, total }) {
   const columns = [
     { title: 'Handler', cell: (wait) => [
-      link(page.href({ target: wait.target, node: wait.node }), name(wait.target)), ' ', wait.in_cycle && badge('cycle', 'bad'),
+      link(page.href({ target: wait.target, node: wait.node }), titled(wait.target, wait.title)), ' ', wait.in_cycle && badge('cycle', 'bad'),
       h('p.muted', null, `in ${wait.message || 'a hook'}${wait.blocks ? '' : ', reentrant'}`),
     ] },
     { title: 'Waits for', cell: (wait) => (wait.waits_for
-      ? [targetLink(wait.waits_for, wait.waits_for_node), h('p.muted', null, wait.asked)] : muted('no ask; see its stack')) },
+      ? [targetLink(wait.waits_for, wait.waits_for_node, wait.waits_for_title), h('p.muted', null, wait.asked)] : muted('no ask; see its stack')) },
     { title: 'Node', class: 'minor', cell: (wait) => nodeLink(wait.node) },
     { title: 'Queued', class: 'number minor', cell: (wait) => count(wait.queued) },
     { title: 'Waited', class: 'number', cell: (wait) => duration(wait.waited_ms) },

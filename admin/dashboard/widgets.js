@@ -25,7 +25,11 @@ export const iconButton = (name, label, onclick) => h('button.plain', { 'aria-la
 // A tone is "good", "warn", "bad", "info" or empty. Colour is never the only sign: a word or an icon says the same.
 export const badge = (text, tone) => h('span.badge', { class: tone }, text);
 
-export const name = (text) => h('bdi.name', null, text);
+// The style sheet puts quotes around a name with a space at one end.
+export const name = (text) => h('bdi.name', { class: /^\s|\s$/.test(text ?? '') && 'spaced' }, text);
+
+// An actor without a given name has a `title` that says what it is.
+export const titled = (target, title) => (title ? [title, ' ', h('span.muted', null, name(target))] : name(target));
 
 export const muted = (...content) => h('span.muted', null, content);
 
@@ -33,7 +37,7 @@ export const link = (target, ...content) => h('a', { href: target }, content);
 
 export const nodeLink = (node) => node && h('a.node-link', { href: href('map', { node }) }, node);
 
-export const targetLink = (target, node) => target && link(targetHref(target, node), name(target));
+export const targetLink = (target, node, title) => target && link(targetHref(target, node), titled(target, title));
 
 export const empty = (...content) => h('p.empty', null, content);
 
@@ -55,12 +59,16 @@ export function loaded({ answer, error }, draw) {
 }
 
 // `columns` are {title, cell(row), class}: the class "number" aligns right, and "minor" hides a column in a narrow card.
-// `propertiesOf(row)` returns at least the row's key.
+// `propertiesOf(row)` returns at least the row's key. A click on a row follows the link in its first cell.
 export function table(columns, rows, propertiesOf) {
   return h('div.scroll', null, h('table', null,
     h('thead', null, h('tr', null, columns.map((column) => h('th', { scope: 'col', class: column.class }, column.title)))),
-    h('tbody', null, rows.map((row) =>
+    h('tbody', { onclick: openRow }, rows.map((row) =>
       h('tr', propertiesOf(row), columns.map((column) => h('td', { class: column.class }, column.cell(row))))))));
+}
+
+function openRow({ target }) {
+  if (!target.closest('a, button, input') && getSelection().isCollapsed) target.closest('tr')?.cells[0].querySelector('a')?.click();
 }
 
 // Links that set one field of the route. `options` is a list of [value, label], with the default first.
@@ -79,6 +87,13 @@ export function pager(page, next, labels = ['First page', 'Next page']) {
     page.fields.after && h('a.button', { key: 'first', href: page.href({ after: '' }) }, labels[0]),
     next && h('a.button', { key: 'next', href: page.href({ after: next }) }, labels[1]));
 }
+
+// Keys and names may end with a space, but no target begins with one. So only a text that does has been padded.
+export const unpadded = (text) => (/^\s/.test(text) ? text.trim() : text);
+
+// Offers the target without the spaces at its end, which may have been typed by mistake.
+export const spaceHint = (page, target) => target !== target.trimEnd() && h('p.muted.hint', null,
+  'This name ends with a space. Without it: ', link(page.href({ target: target.trimEnd() }), name(target.trimEnd())));
 
 // A form with one field of text. `submit` gets the text as it was typed.
 export function search({ label, placeholder, value = '', button, submit }) {

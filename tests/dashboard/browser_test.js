@@ -87,9 +87,9 @@ describe('The dashboard', () => {
       const [earlier, later] = answers.slice(-2);
       const rates = later.nodes.map(({ name, counts, uptime_ms: uptime }) => {
         const old = earlier.nodes.find((node) => node.name === name);
-        return (counts.asks_total - old.counts.asks_total) / (uptime - old.uptime_ms) * 1000;
+        return (counts.calls_total - old.counts.calls_total) / (uptime - old.uptime_ms) * 1000;
       });
-      const shown = await tab.locator('.chart', { hasText: 'Asks per second' }).locator('.legend b').innerText();
+      const shown = await tab.locator('.chart', { hasText: 'Calls per second' }).locator('.legend b').first().innerText();
       assert.ok(rates.length === 4 && rates.every((rate) => rate > 0));
       assert.equal(Number(shown.replace('k', 'e3')), Number(rates.reduce((a, b) => a + b).toPrecision(3)));
     });
@@ -98,7 +98,7 @@ describe('The dashboard', () => {
   it('draws the lines in the colours of the theme, even if that has changed on another page', async () => {
     const tab = await open('', { colorScheme: 'light', deviceScaleFactor: 2 });
     const switchTheme = () => tab.getByRole('button', { name: 'Switch between dark and light' }).click();
-    const isDrawn = () => eventually(async () => assert.ok(await pixelsOfLine(tab, 'Asks per second') > 20));
+    const isDrawn = () => eventually(async () => assert.ok(await pixelsOfLine(tab, 'Calls per second') > 20));
     await isDrawn();
 
     await tab.goto(`${cluster.url}#/waits`);
@@ -114,13 +114,13 @@ describe('The dashboard', () => {
 
   it('shows the moment under the pointer in every chart', async () => {
     const tab = await open();
-    const chart = tab.locator('.chart', { hasText: 'Asks per second' });
+    const chart = tab.locator('.chart', { hasText: 'Calls per second' });
     const times = () => tab.locator('.chart h2 .muted').allTextContents();
-    await chart.locator('.legend b', { hasText: /\d/ }).waitFor();
+    await chart.locator('.legend b', { hasText: /\d/ }).first().waitFor();
 
     await chart.locator('canvas').hover({ position: { x: 55, y: 50 } });
 
-    await chart.locator('.legend b', { hasText: '–' }).waitFor(); // the first answer has no rates
+    await chart.locator('.legend b', { hasText: '–' }).first().waitFor(); // the first answer has no rates
     assert.match((await times()).join(' '), /^(\d\d:\d\d:\d\d)( \1){5}$/);
     await tab.mouse.move(0, 0);
     await eventually(async () => assert.deepEqual(await times(), []));
@@ -133,7 +133,7 @@ describe('The dashboard', () => {
     await tab.reload();
     await tab.getByRole('button', { name: 'Switch between dark and light' }).click();
 
-    await tab.locator('.chart', { hasText: 'Asks per second' }).locator('.legend b', { hasText: /[1-9]/ }).waitFor();
+    await tab.locator('.chart', { hasText: 'Calls per second' }).locator('.legend b', { hasText: /[1-9]/ }).first().waitFor();
     assert.deepEqual([await tab.getByText('libjs-chart.js').count(), await tab.locator('canvas').count()], [1, 0]);
     await tab.screenshot({ path: join(OUTPUT, 'overview-without-charts.png') });
   });
@@ -379,7 +379,7 @@ describe('The dashboard', () => {
 
     await eventually(async () => assert.match((await evictions())[0].Subject, /^eu-west\/node-2/));
     await timeline.screenshot({ path: join(OUTPUT, 'timeline-kill.png') });
-    await eventually(async () => assert.equal(await map.locator('.node').count(), 3));
+    await eventually(async () => assert.deepEqual([await map.locator('.node:not(.silent)').count(), await map.locator('.silent .badge').allTextContents()], [3, ['lost']]));
   });
 });
 

@@ -22,7 +22,7 @@ export async function eventually(check, patienceMs = PATIENCE_MS) {
   }
 }
 
-// Starts a program, and returns {match, stop} once a line of its output matches `ready`.
+// Starts a program, and returns {match, stop, latest} once a line of its output matches `ready`. `latest` has its last lines.
 export async function start(program, args, ready, env = {}) {
   const child = spawn(program, args, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] });
   const terminate = () => child.kill('SIGTERM');
@@ -47,17 +47,18 @@ export async function start(program, args, ready, env = {}) {
     child.kill(signal);
     await exited;
   };
-  return { match, stop };
+  return { match, stop, latest };
 }
 
 const shopNode = (build) => join(build, 'tests/dashboard/quern_shop_node');
 
 // Starts two datacenters of two nodes. `url` is the admin port of us-east/node-1.
-export async function startCluster(build, { name = `shop-${process.pid}`, crowd = 0 } = {}) {
+export async function startCluster(build, { name = `shop-${process.pid}`, crowd = 0, env } = {}) {
   const quern = join(build, 'tools/quern');
   const args = ['dev', '--cluster', name, '--dcs', 'us-east,eu-west', '--nodes', '2', '--rtt', '40ms', '--json', '--', shopNode(build), String(crowd)];
-  const { match, stop } = await start(quern, args, /^\{"cluster".*/);
-  const url = JSON.parse(match[0]).nodes.find((node) => node.name === 'us-east/node-1').admin.replace(/\/?$/, '/');
+  const { match, stop } = await start(quern, args, /^\{"cluster".*/, env);
+  const adminOf = (wanted) => JSON.parse(match[0]).nodes.find((node) => node.name === wanted).admin;
+  const url = adminOf('us-east/node-1').replace(/\/?$/, '/');
 
   // Returns an answer to which all nodes have contributed.
   const api = async (method, fields = {}) => {
@@ -66,13 +67,17 @@ export async function startCluster(build, { name = `shop-${process.pid}`, crowd 
     if (!response.ok || answer.unanswered.length > 0) throw new Error(`${method}: ${JSON.stringify(answer)}`);
     return answer;
   };
-  return { name, url, api, stop, steer: (...words) => promisify(execFile)(quern, ['dev', ...words, '--cluster', name]) };
+  // Returns what `quern check` prints, whatever its exit code.
+  const check = (node = 'us-east/node-1') =>
+    promisify(execFile)(quern, ['check', '--admin', adminOf(node), '--timeout', '5s']).catch((failed) => failed).then(({ stdout }) => stdout || Promise.reject(new Error('no output')));
+  return { name, url, api, check, stop, steer: (...words) => promisify(execFile)(quern, ['dev', ...words, '--cluster', name]) };
 }
 
 // Starts a node that is a cluster by itself, and no datacenter.
 export async function startNode(build, env = {}) {
-  const { match, stop } = await start(shopNode(build), [], /admin port listens.*(http:\/\/[\d.:]+)/, { QUERN_ADMIN_LISTEN: '127.0.0.1:0', ...env });
-  return { url: `${match[1]}/`, stop };
+  const { match, stop, latest } = await start(shopNode(build), [], /admin port listens.*(http:\/\/[\d.:]+)/, { QUERN_ADMIN_LISTEN: '127.0.0.1:0', ...env });
+  let httpUrl;
+  return { url: `${match[1]}/`, stop, httpUrl: () => (httpUrl ??= /HTTP port listens.*(http:\/\/[\d.:]+)/.exec(latest.join('\n'))?.[1]) };
 }
 
 // Serves `target` below a prefix, and nothing else. `calls` counts the requests to the API, and `target` may be changed.

@@ -4,7 +4,8 @@
 //
 //   quern dev --dcs us-east,eu-west --nodes 2 -- quern_shop_node [ACTORS]
 //
-// ACTORS is the number of further actors on us-east/node-1, below /crowd.
+// ACTORS is the number of further actors on us-east/node-1, below /crowd. With the variable SHOP_QUIET
+// there are no actors and no calls. SHOP_SLEEPERS adds two actors without names that wait.
 
 #include <quern/cluster_node.h>
 #include <quern/http.h>
@@ -38,7 +39,10 @@ struct CartApi : quern::Protocol<int(Add)> {
 };
 
 struct Cart : quern::Grain<CartApi> {
-  int On(const Add& m) { return items += m.items; }
+  quern::StatusOr<int> On(const Add& m) {
+    if (m.items < 0) return absl::FailedPreconditionError("the number of items is negative");
+    return items += m.items;
+  }
   int items = 0;
 };
 
@@ -139,7 +143,20 @@ struct Shelf : quern::Actor<ShelfApi> {
   }
 };
 
+struct Sleeper : quern::Actor<TickApi> {
+  quern::Status On(const Tick&, quern::Context& context) { return context.Sleep(1h); }
+};
+
+struct Waker : quern::Actor<TickApi> {
+  quern::Status On(const Tick&, quern::Context& context) {
+    return context.SpawnUnnamed<Sleeper>().value().Ask(Tick{}, 1h);
+  }
+};
+
 void Populate(quern::ClusterNode& node, const std::string& datacenter, int crowd) {
+  if (std::getenv("SHOP_SLEEPERS") != nullptr)
+    node.system().SpawnUnnamed<Waker>().value().Tell(Tick{});
+  if (std::getenv("SHOP_QUIET") != nullptr) return;
   node.Spawn<Shopper>("shopper", datacenter.substr(0, 2)).value();
   if (datacenter != "us-east" || node.name() != "node-1") return;
 

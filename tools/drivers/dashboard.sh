@@ -26,6 +26,8 @@ cmd_dashboard() {
   if [[ ${1:-} == --first-paint ]]; then exec node tests/dashboard/first_paint.js "build/$preset" "${@:2}"; fi
   say "==> test the dashboard and the shop"
   node --test-reporter=spec tests/dashboard/modules_test.js &&
+    node --test-reporter=spec tests/dashboard/use_test.js "build/$preset" &&
+    node --test-reporter=spec tests/dashboard/faults_test.js "build/$preset" &&
     node --test-reporter=spec tests/shop/page_test.js "build/$preset" &&
     node --test-reporter=spec tests/dashboard/single_node_test.js "build/$preset" &&
     node --test-reporter=spec tests/dashboard/browser_test.js "build/$preset" "$@" ||
