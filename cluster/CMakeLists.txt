@@ -14,6 +14,7 @@ quern_cc_library(
     include/quern/cluster/internal/read_window.h
     include/quern/cluster/internal/record_classes.h
     include/quern/cluster/internal/restore_note.h
+    include/quern/cluster/internal/state_page.h
     include/quern/cluster/internal/state_store_note.h
     include/quern/cluster/internal/stored_grains.h
     include/quern/cluster/internal/typed_records.h
@@ -41,6 +42,7 @@ quern_cc_library(
     src/control_plane/state_eraser.cc
     src/control_plane/joint_save.cc
     src/control_plane/state_operation.cc
+    src/control_plane/state_page.cc
     src/control_plane/store_guard.cc
     src/control_plane/store_incarnation.cc
     src/control_plane/stored_grains.cc
