@@ -81,9 +81,9 @@ void CleanTexts(Message& message) {
     const std::string_view name = field->name();
     const bool is_whole =
         name == "reply" || name == "example" || name == "definition" || name == "path";
-    const size_t bytes_max = name == "value_json" ? kStateJsonBytesMax
-                             : is_whole           ? kAnswerBytesMax / 3
-                                                  : kTextBytesMax;
+    const size_t bytes_max = name.ends_with("_json") ? kStateJsonBytesMax
+                             : is_whole              ? kAnswerBytesMax / 3
+                                                     : kTextBytesMax;
     for (int i = 0; field->is_repeated() && i < access.FieldSize(message, field); ++i) {
       if (is_text) {
         access.SetRepeatedString(&message, field, i,

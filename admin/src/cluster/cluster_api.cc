@@ -158,6 +158,11 @@ StatusOr<Audience> ClusterApi::Choose(const Job& job, const Surroundings& around
     if (selection.datacenter == around.self.datacenter) return Audience{.this_node = true};
   }
   if (job.method.reach == kAllNodes || !selection.node.empty()) return around.All(selection);
+  if (job.method.reach == kAnyNode) {
+    const bool is_here =
+        selection.datacenter.empty() || selection.datacenter == around.self.datacenter;
+    return is_here ? Audience{.this_node = true} : around.All(selection);
+  }
   if (job.method.reach == kOneNode) {
     if (selection.datacenter.empty()) return Audience{.this_node = true};
     return absl::InvalidArgumentError("this request is for one node: name it, as in " +

@@ -19,6 +19,7 @@ constexpr std::string_view kSchedulesStalled = "quern_schedules_stalled";
 constexpr std::string_view kSchedulesFailing = "quern_schedules_failing";
 constexpr std::string_view kOutboxesStalled = "quern_outboxes_stalled";
 constexpr std::string_view kWorkflowsStalled = "quern_workflows_stalled";
+constexpr std::string_view kWorkflowsFailing = "quern_workflows_failing";
 constexpr std::string_view kProjectionFailing = "quern_projection_failing";
 constexpr std::string_view kUpkeepFailing = "quern_upkeep_failing";
 constexpr std::string_view kSchedulesKind = "quern.schedules";
@@ -55,11 +56,6 @@ void CheckDeliveries(const MetricsSnapshot& metrics, const Problems& problems) {
                  StrCat("the ticks of ", Counted(count, "schedule"), " fail again and again"),
                  kAdvice);
   }
-  if (const auto count = static_cast<size_t>(metrics.Value(kWorkflowsStalled)); count > 0) {
-    problems.Add(kWarning, "workflows_stalled",
-                 StrCat(Counted(count, "workflow"), " cannot continue"),
-                 "See why with: quern workflows --phase stalled");
-  }
   for (const Metric& metric : metrics.metrics) {
     const auto held = [&](const char* of) { return StrCat(of, metric.label_value, " is held up"); };
     if (metric.name == kUpkeepFailing && metric.value != 0)
@@ -80,6 +76,27 @@ void CheckDeliveries(const MetricsSnapshot& metrics, const Problems& problems) {
                  StrCat("a receiver keeps failing on a message of ", Counted(count, "sender"),
                         " (producers, pools, durable channels, subscriptions or feeds)"),
                  kAdvice);
+  }
+}
+
+// A step is repeated without a limit by default, so no caller sees its errors.
+void CheckWorkflows(const LocalNode& node, const MetricsSnapshot& metrics,
+                    const Problems& problems) {
+  const std::string& datacenter = node.facts.datacenter;
+  const std::string where = datacenter.empty() ? "" : " --dc " + PastableName(datacenter, "NAME");
+  if (const auto count = static_cast<size_t>(metrics.Value(kWorkflowsStalled)); count > 0) {
+    problems.Add(kWarning, "workflows_stalled",
+                 StrCat(Counted(count, "workflow"), " cannot continue"),
+                 "See why with: quern workflows --phase stalled" + where);
+  }
+  for (const Metric& metric : metrics.metrics) {
+    if (metric.name != kWorkflowsFailing || metric.value < 1) continue;
+    const std::string& kind = metric.label_value;
+    problems.Add(kWarning, "workflows_failing",
+                 StrCat("a step keeps failing in ",
+                        Counted(static_cast<size_t>(metric.value), "workflow"), " of ", kind),
+                 StrCat("See the error with: quern workflows ", PastableName(kind, "KIND"),
+                        " --phase failing", where));
   }
 }
 
@@ -108,6 +125,7 @@ void AddDurableWorkProblems(LocalNode& node, const MetricsSnapshot& metrics,
   CheckSchedules(node, metrics, problems);
   CheckSchedulesLeft(node, metrics, problems);
   CheckDeliveries(metrics, problems);
+  CheckWorkflows(node, metrics, problems);
 }
 
 }  // namespace quern::admin

@@ -28,4 +28,6 @@ set(method_srcs
     src/methods/topic_problems.cc
     src/methods/targets.cc
     src/methods/workflows.cc
+    src/methods/workflows_rows.cc
+    src/methods/workflows_search.cc
     src/methods/wait_graph.cc)

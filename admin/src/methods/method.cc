@@ -85,6 +85,7 @@ std::span<const Method* const> Methods() {
                                           &kSetLogLevel,
                                           &kAsk,
                                           &kStoredState,
+                                          &kWorkflowResult,
                                           &kTell,
                                           &kBench,
                                           &kDrain,

@@ -43,6 +43,7 @@ struct Method {
   enum class Reach : uint8_t {
     kAllNodes,    // that the request selects
     kOneNode,     // the one that the request names, or the one that is asked
+    kAnyNode,     // the same, but the request may also name only a datacenter
     kTarget,      // one that has the actor, or hosts the kind of the grain
     kItsCluster,  // any node in the cluster of the one that the request names, which may be dead
   };
@@ -121,7 +122,8 @@ extern const Method kExplain, kDescribe, kAsk, kTell, kBench;
 extern const Method kConfig, kLogLevels, kSetLogLevel, kDrain, kEndGrain, kFreeGrain, kDown;
 extern const Method kDatacenters, kDrainDatacenter, kLabelDatacenter;
 extern const Method kAcceptLoss, kAddLayouts, kErase, kStoredState;
-extern const Method kParked, kReplayParked, kDiscardParked, kDropSubscription, kWorkflows;
+extern const Method kParked, kReplayParked, kDiscardParked, kDropSubscription;
+extern const Method kWorkflows, kWorkflowResult;
 
 }  // namespace quern::admin
 
