@@ -36,6 +36,10 @@ void TransfersInSql(const Trial& trial);
 
 // Watches a node while `size` workflows sleep in PostgreSQL.
 void SleepingWorkflows(const Trial& trial);
+// Runs short workflows alone, and then beside `size` whose provider hangs.
+void WorkflowsBesideHangingOnes(const Trial& trial);
+// Runs an All() of a tenth of `size` steps, and then one of `size`.
+void WideWorkflows(const Trial& trial);
 // `size` callers fetch from a service that answers after 100 ms.
 void SlowFetches(const Trial& trial);
 

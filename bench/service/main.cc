@@ -16,7 +16,7 @@ constexpr char kUsage[] =
     R"(Usage: quern_service_bench LOAD sqlite|postgres NODES SIZE MILLISECONDS FOLDER [CONNECTIONS]
 
 LOAD is cpp, http, market or sql for the checkout, or call, keys, large, map, pages, saves, transfers,
-procedure, sleepers or fetches. bench/service/loads.h explains SIZE. FOLDER must be empty.
+procedure, sleepers, crowd, all or fetches. bench/service/loads.h explains SIZE. FOLDER must be empty.
 CONNECTIONS are those of sql and procedure to PostgreSQL: at least 2, and by default 16.
 ./dev bench service runs this program.
 )";
@@ -40,6 +40,8 @@ int RunLoad(const std::vector<std::string>& words) {
                                              {"transfers", {Transfers, 2}},
                                              {"procedure", {TransfersInSql, 2}},
                                              {"sleepers", {SleepingWorkflows, 2000}},
+                                             {"crowd", {WorkflowsBesideHangingOnes, 1}},
+                                             {"all", {WideWorkflows, 10}},
                                              {"fetches", {SlowFetches, 1}}};
   const auto read = [&](size_t word, int least, int& number) {
     return absl::SimpleAtoi(words[word], &number) && number >= least;

@@ -15,7 +15,7 @@ from service_runs import Cell, CellRuns
 from results import Failed, Results, WrongUsage
 from row import Figure, Row, Table, at_least, at_most
 
-PARTS = ("checkout", "call", "keys", "large", "map", "pages", "market", "bank", "sleepers", "fetches")
+PARTS = ("checkout", "call", "keys", "large", "map", "pages", "market", "bank", "sleepers", "crowds", "fetches")
 STORES = {"postgres": "PostgreSQL", "sqlite": "SQLite"}
 CALLERS = {"cpp": "from C++", "http": "through HTTP"}
 COSTS = (("p99", "p99_ms", "ms"), ("rows written per {}", "rows", ""), ("log per {}", "kib", "KiB"), ("commits per {}", "commits", ""))
@@ -149,6 +149,15 @@ def _sleepers(runs: CellRuns, arguments: argparse.Namespace) -> Table:
     return Table("Sleeping workflows on PostgreSQL", f"The figures are those of the node's whole process, for {cell.seconds:g} s.", rows)
 
 
+def _crowds(runs: CellRuns, arguments: argparse.Namespace) -> Table:
+    crowd, wide = (Cell(load, "sqlite", arguments.entries, arguments.seconds) for load in ("crowd", "all"))
+    rows = [Row(f"workflows beside {crowd.size:,} whose provider hangs", "workflows/s", runs.figure(crowd, "rate"), at_least(0.8), "alone",
+                runs.figure(crowd, "alone")),
+            Row(f"an All() of {wide.size:,} steps", "steps/s", runs.figure(wide, "rate"), at_least(0.8), "a tenth as many",
+                runs.figure(wide, "tenth"))]
+    return Table("Crowds of steps on SQLite", f"Each rate of workflows is that of {crowd.seconds:g} s.", rows)
+
+
 def _fetches(runs: CellRuns, arguments: argparse.Namespace) -> Table:
     cell = Cell("fetches", "sqlite", min(arguments.entries, 1000), arguments.seconds)
     row = Row(f"{cell.size:,} concurrent fetches of 100 ms", "calls/s", runs.figure(cell, "rate"), at_least(0.8), "the ceiling",
@@ -171,7 +180,8 @@ def _tables(runs: CellRuns, arguments: argparse.Namespace) -> list[Table]:
         for store in STORES:
             if part in parts and arguments.store in (None, store):
                 tables += tables_of(runs, store, arguments)
-    for part, table_of in (("large", _large), ("market", _market), ("bank", _bank), ("sleepers", _sleepers), ("fetches", _fetches)):
+    for part, table_of in (("large", _large), ("market", _market), ("bank", _bank), ("sleepers", _sleepers), ("crowds", _crowds),
+                           ("fetches", _fetches)):
         if part in parts:
             tables.append(table_of(runs, arguments))
     return tables

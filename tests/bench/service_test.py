@@ -34,9 +34,9 @@ class ServiceTest(Folder):
         self.assertEqual([row["median"] is not None for row in rows.values()], [True] * 17)
 
     def test_transactions_workflows_and_fetches_balance_and_fill_their_rows(self) -> None:
-        rows = self.bench("market bank sleepers fetches --products 3")
+        rows = self.bench("market bank sleepers crowds fetches --products 3")
 
-        self.assertEqual([row["median"] is not None for row in rows.values()], [True] * 13)
+        self.assertEqual([row["median"] is not None for row in rows.values()], [True] * 15)
 
     def test_a_run_whose_books_are_wrong_has_no_figure(self) -> None:
         self.program("bench/service/quern_service_bench", """echo '{"first": 1, "last": 1}'; exit 1""", "/bin/sh")
