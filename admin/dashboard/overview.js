@@ -80,6 +80,6 @@ function totals(answer) {
     tile('Actors', count(total.actors), 'actors'),
     tile('Grains', count(total.grains), 'grains'),
     tile('Waiting handlers', count(total.waiting_handlers), 'waits'),
-    tile('Dead letters', count(total.dead_letters_total), 'dead-letters', muted('of the running nodes')),
+    tile('Dead letters', count(total.dead_letters_total), 'dead-letters', muted('of running processes')),
     tile('Memory', bytes(total.resident_bytes), 'map'));
 }

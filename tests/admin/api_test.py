@@ -225,34 +225,34 @@ class TroubleTest(NodeTest):
 
     def test_an_actor_that_was_given_up_is_reported_until_it_is_spawned_again_or_dismissed(self):
         (a,) = self.cluster("a")
-        for prefix in ("needed", "spare"):
-            a.ask("/clerk", "Fill", {"actors": 1, "prefix": prefix})
-            a.tell(f"/clerk/{prefix}0", "Spin", {"ms": -1})
-            a.ask(f"/clerk/{prefix}0", "Sleep")
-            a.tell(f"/clerk/{prefix}0", "Spin", {"ms": -1})
+        a.ask("/clerk", "Fill", {"actors": 2, "prefix": "frail"})
+        for path in ("/clerk/frail0", "/clerk/frail1"):
+            a.tell(path, "Spin", {"ms": -1})
+            a.ask(path, "Sleep")
+            a.tell(path, "Spin", {"ms": -1})
         until(lambda: [p for p in a.problems("actors_given_up") if p["text"].startswith("2 actors")], "both reports")
-        until(lambda: not a.get("actors", path="/clerk/needed0")["actors"], "the stop")
+        until(lambda: not a.get("actors", path="/clerk/frail0")["actors"], "the stop")
 
-        a.ask("/clerk", "Fill", {"actors": 1, "prefix": "needed"})
+        a.ask("/clerk", "Fill", {"actors": 1, "prefix": "frail"})
 
-        until(lambda: [p["subject"] for p in a.problems("actors_given_up")] == ["/clerk/spare0"], "the end of one report")
-        self.assertRefused(404, "reports no actor", a.post, "dismiss", subject="/clerk/spare")
+        until(lambda: [p["subject"] for p in a.problems("actors_given_up")] == ["/clerk/frail1"], "the end of one report")
+        self.assertRefused(404, "reports no actor", a.post, "dismiss", subject="/clerk/frail")
         a.post("dismiss", subject="/clerk")
         self.assertEqual(a.problems("actors_given_up"), [])
 
     def test_a_lost_node_is_reported_after_a_restart_of_all_others_until_it_is_replaced(self):
-        url = self.broker("shared").url()
-        a, b = self.cluster("a", "b", control_plane=url)
+        shared = {"control_plane": self.broker("shared").url(), "allow_old_nats_server": "yes"}
+        a, b = self.cluster("a", "b", **shared)
         b.kill()
         until(lambda: a.problems("node_lost"), "the report")
         a.end(PATIENCE)
 
-        (a,) = self.cluster("a", control_plane=url)
+        a = self.start("a", **shared).serving()
 
         until(lambda: [p["subject"] for p in a.problems("node_lost")] == ["b"], "the stored report")
         events = [(e["type"], e["subject"]) for e in a.get("timeline")["events"] if e["type"] != "coordinator"]
         self.assertEqual(events, [("joined", "a"), ("left", "a"), ("evicted", "b"), ("joined", "b"), ("joined", "a")])
-        self.start("successor", control_plane=url, allow_old_nats_server="yes").serving()
+        self.start("successor", **shared).serving()
         until(lambda: not a.problems("node_lost"), "the end of the report")
 
     def test_a_paused_node_is_named_and_a_killed_one_is_on_the_timeline(self):

@@ -128,8 +128,8 @@ Status TimelineKeeper::Visit(const Edit& edit) {
     if (!stored.ok()) return stored.status();
     record_ = record;
     if (edit == nullptr) return absl::OkStatus();
-    record = WithNews(std::move(record));
     last_number = last_number_;
+    record = WithNews(std::move(record));
   }
   if (Status edited = edit(record); !edited.ok()) return edited;
   const bool has_changed =
@@ -144,9 +144,14 @@ Status TimelineKeeper::Visit(const Edit& edit) {
   return absl::OkStatus();
 }
 
+// It releases the mutex while it works, because the thread of the membership must not wait in Add().
 v1::StoredTimeline TimelineKeeper::WithNews(v1::StoredTimeline record) const {
-  for (const Pending& one : pending_) AddNews(one.news, roster_, record);
-  EndLosses(roster_, record);
+  const std::deque<Pending> pending = pending_;
+  const Roster roster = roster_;
+  mutex_.Unlock();
+  for (const Pending& one : pending) AddNews(one.news, roster, record);
+  EndLosses(roster, record);
+  mutex_.Lock();
   return record;
 }
 

@@ -69,7 +69,7 @@ class TimelineKeeper {
   absl::Mutex visiting_ ABSL_ACQUIRED_BEFORE(mutex_);
   std::string in_memory_;  // the record of a node without a store; `visiting_` guards it
 
-  absl::Mutex mutex_;
+  mutable absl::Mutex mutex_;
   cluster::WakeEvent has_work_;
   std::vector<cluster::WakeEvent*> readers_ ABSL_GUARDED_BY(mutex_);  // in Read()
   v1::StoredTimeline record_ ABSL_GUARDED_BY(mutex_);
