@@ -154,6 +154,7 @@ TEST_F(TimelineRecordTest, AnOutageIsStoredOnceAndDatesTheEvictionsAfterIt) {
     Add(Event(kDatacenterLost, "eu", 500, reporter));  // after a restart of the reporter
     Add(Event(kDatacenterBack, "eu", 901, reporter));
   }
+  Add(Event(kDatacenterBack, "eu", 900, "us/c"));  // it has seen the return first, and writes last
 
   Evict("c", /*second=*/920, /*found_at=*/900);
   Evict("d", /*second=*/960, /*found_at=*/950);

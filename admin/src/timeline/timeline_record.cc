@@ -36,7 +36,12 @@ bool IsNewsOfDatacenter(const v1::StoredEvent& event, const StoredEvents& events
            std::abs(other.time_unix_us() - event.time_unix_us()) < kSameChangeUs;
   };
   const v1::StoredEvent* const outage = OutageAt(event.time_unix_us(), event.subject(), events);
-  if (event.type() == kDatacenterBack) return outage != nullptr;
+  // A report of the same return may be stored with a later time.
+  const auto is_same_return = [&](const v1::StoredEvent& other) {
+    return is_same(other) && other.time_unix_us() >= event.time_unix_us();
+  };
+  if (event.type() == kDatacenterBack)
+    return outage != nullptr && std::ranges::none_of(events, is_same_return);
   if (std::ranges::any_of(events, is_same)) return false;
   // The return may have had no witness, but the nodes of the datacenter have then reported since.
   return outage == nullptr || std::ranges::any_of(events, [&](const v1::StoredEvent& other) {
