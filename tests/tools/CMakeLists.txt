@@ -66,6 +66,17 @@ if(TARGET quern_control_plane_nats AND TARGET quern_control_plane_etcd AND TARGE
     set_tests_properties(tools.${name} ${long})
   endforeach()
 endif()
+if(TARGET quern_node)
+  quern_cc_binary(NAME quern_workflow_node SRCS workflow_node.cc DEPS quern::node UNOPTIMISED)  # also for ./dev dashboard
+endif()
+if(TARGET quern_bank_node)
+  foreach(suite Ends Changes Lists)
+    string(TOLOWER ${suite} name)
+    add_test(NAME tools.workflows_${name} COMMAND ${python} ${here}/workflows_test.py $<TARGET_FILE:quern_tool>
+                                                  $<TARGET_FILE:quern_workflow_node> ${suite}Test)
+    set_tests_properties(tools.workflows_${name} ${long})
+  endforeach()
+endif()
 if($CACHE{QUERN_INSTALL} AND NOT QUERN_SANITIZE)
   add_test(NAME tools.new COMMAND ${python} ${here}/new_test.py $<TARGET_FILE:quern_tool> ${PROJECT_BINARY_DIR})
   set_tests_properties(tools.new ${long})
