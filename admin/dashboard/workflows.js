@@ -1,43 +1,69 @@
-// The stored workflows, and one of them with its steps.
+// The stored workflows by kind and state, and one of them beside the list.
 
-import { post } from './api.js';
 import { h } from './dom.js';
-import { duration } from './format.js';
-import { badge, card, choices, empty, facts, link, loaded, name, panel, split, table } from './widgets.js';
+import { clock, count, countOf, duration } from './format.js';
+import { card, choices, empty, link, loaded, name, pager, search, split, table } from './widgets.js';
+import { details, stateOf } from './workflow.js';
+import { forgetSearch, searched } from './workflow_search.js';
 
-const TONES = { running: 'info', waiting: '', stalled: 'bad', succeeded: 'good', failed: 'warn', cancelled: '' };
-const phaseOf = ({ phase }) => badge(phase, TONES[phase]);
-let latest = {}; // {target, text} of the last click
+const FILTERS = ['failing', 'stalled', 'running', 'waiting', 'succeeded', 'failed', 'cancelled'];
+
+let known = { kinds: [], datacenters: [] }; // from the latest answer, so that the switches stay while a list loads
 
 export function workflows(page) {
-  const { phase, target } = page.fields;
-  const columns = [
-    { title: 'Workflow', cell: (row) => link(page.href({ target: row.target }), name(row.target)) },
-    { title: 'Phase', cell: phaseOf },
-    { title: 'Last step', class: 'minor', cell: (row) => name(row.steps[0]?.name) },
-    { title: 'Age', class: 'number', cell: (row) => duration(row.age_ms) },
-  ];
-  const phases = choices(page, 'phase', [['', 'all'], ...['waiting', 'stalled', 'failed'].map((one) => [one, one])]);
-  return split(card('Workflows', phases, loaded(page.query('workflows', { phase }), ({ workflows: rows, incomplete }) => [
-    rows.length === 0 ? empty('No such workflow was found.') : table(columns, rows, (row) => ({ key: row.target })),
-    incomplete && h('footer.muted', null, 'There may be more: use quern workflows.'),
-  ])), target && details(page, target));
+  const { phase, after, datacenter, target = '' } = page.fields;
+  const isOne = target.includes('/');
+  const kind = (!isOne && target) || page.fields.kind;
+  const fields = { target: kind, phase, datacenter, after };
+  if (!phase) forgetSearch();
+  const list = phase ? searched(page, fields) : page.query('workflows', fields);
+  known = list.answer ?? known;
+  const finder = search({
+    label: 'Kind and key of a workflow', placeholder: 'kind/key', value: target, button: 'Open',
+    submit: (text) => page.go(text.includes('/') ? { target: text, steps: '' } : { kind: text.trim(), target: '', after: '' }),
+  });
+  const options = (values) => values.map((one) => [one, one]);
+  const chosen = {
+    fields: { kind, phase, datacenter: datacenter ?? known.datacenter },
+    href: (changes) => page.href({ kind, target: isOne && target, ...changes }),
+  };
+  return split(card('Workflows', finder,
+    h('div.switches.filters', null,
+      choices(chosen, 'phase', [['', 'all'], ...options(FILTERS)]),
+      choices(chosen, 'kind', [['', 'all kinds'], ...options(known.kinds)]),
+      known.datacenters.length > 1 && choices(chosen, 'datacenter', options(known.datacenters))),
+    loaded(list, (answer) => [rows(page, answer, list.isBusy), list.proceed ? progress(page, list) : pager(page, answer.next)]),
+  ), details(page, isOne && target));
 }
 
-function details(page, target) {
-  const button = (verb) => h('button', { async onclick() {
-    const sent = post('ask', { target, message: `quern.${verb}Workflow` });
-    latest = { target, text: await sent.then(() => `${verb}: accepted`, (error) => error.message) };
-    page.redraw();
-  } }, verb);
+function rows(page, answer, isBusy) {
+  const error = (row) => row.error || row.steps[0]?.error;
   const columns = [
-    { title: 'Step', cell: (step) => [name(step.name), h('div.muted', null, step.error)] },
-    { title: 'State', cell: (step) => (step.ended ? 'ended' : `waits ${step.due_in_ms ? duration(step.due_in_ms) : ''}`) },
+    { title: 'Workflow', class: 'key', cell: (row) => link(page.href({ target: row.target, steps: '' }), name(row.target)) },
+    { title: 'Phase', cell: stateOf },
+    { title: 'Step', cell: (row) => [name(row.steps[0]?.name), error(row) && h('p.muted.error', null, error(row))] },
+    { title: 'Attempts', class: 'number minor', cell: (row) => row.steps[0]?.attempts > 0 && count(row.steps[0].attempts) },
+    { title: 'Age', class: 'number minor', cell: (row) => row.started_at_ms > 0 && duration(row.age_ms) },
   ];
-  return panel(target, page.href({ target: '' }), loaded(page.query('workflows', { target }), ({ workflows: [one] }) => [
-    facts([['Phase', phaseOf(one)], ['Version', String(one.version)], ['Error', one.error]]),
-    table(columns, one.steps, (step) => ({ key: one.steps.indexOf(step) })),
-    /ing|stalled/.test(one.phase) && h('footer', null, button('Retry'), ' ', button('Cancel')),
-    latest.target === target && h('footer', { role: 'status' }, latest.text),
-  ]));
+  if (answer.workflows.length > 0) {
+    return table(columns, answer.workflows, (row) => ({ key: row.target, class: row.target === page.fields.target && 'chosen' }));
+  }
+  if (isBusy || answer.next) return empty('No such workflow was found so far.');
+  return empty(`No ${page.fields.after ? 'further ' : ''}such workflow is stored${answer.datacenter && ` in ${answer.datacenter}`}.`);
+}
+
+function progress(page, { answer, error, isBusy, isFull, endedAt, proceed }) {
+  const read = countOf(answer.searched, 'workflow');
+  const act = (change) => () => {
+    change();
+    page.redraw();
+  };
+  return [
+    h('footer.search-state', null,
+      h('span.muted', { role: 'status' }, isBusy ? `Searching… ${read} so far.` : `Searched ${read} at ${clock(endedAt)}.`),
+      error && h('span.bad', { role: 'alert' }, error.message),
+      !isBusy && answer.next && !isFull && h('button', { key: 'on', onclick: act(proceed) }, 'Continue the search'),
+      !isBusy && h('button', { onclick: act(forgetSearch) }, 'Search again')),
+    pager(page, isFull && answer.next),
+  ];
 }

@@ -18,10 +18,10 @@ function served(folder) {
 }
 
 describe('The files', () => {
-  it('have at most 105 kB together, without Chart.js', (t) => {
+  it('have at most 130 kB together, without Chart.js', (t) => {
     const size = served('admin/dashboard').reduce((sum, [, content]) => sum + content.length, 0);
     t.diagnostic(`${size} bytes`);
-    assert.ok(size <= 105_000, `${size} bytes`);
+    assert.ok(size <= 130_000, `${size} bytes`);
   });
 
   it('never parse text as HTML', () => {

@@ -95,12 +95,13 @@ describe('The dashboard of a single node', () => {
     await eventually(async () =>
       assert.ok((await fetch(`${node.url}api/v1/ask`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body })).ok));
     const tab = await open(node.url, 'workflows');
-    await eventually(async () => assert.equal((await rowsOf(tab, 'Workflows'))[0]['Last step'], MARKUP));
+    await eventually(async () => assert.equal((await rowsOf(tab, 'Workflows'))[0].Step, MARKUP));
 
     await tab.getByRole('link', { name: 'reminder/a' }).click();
-    await tab.getByText(/^waits \d/).waitFor();
+    await tab.getByText(/ends in \d/).waitFor();
     await tab.screenshot({ path: join(OUTPUT, 'workflows.png') });
     await tab.getByRole('button', { name: 'Cancel' }).click();
+    await tab.getByRole('button', { name: 'Yes, cancel it' }).click();
 
     await eventually(async () => assert.equal((await rowsOf(tab, 'Workflows'))[0].Phase, 'cancelled'));
   });

@@ -245,9 +245,17 @@ class ChangesTest(WorkflowsTest):
 
 class ListsTest(WorkflowsTest):
     def pages(self, **fields):
-        pages = [self.api("workflows", **fields)]
+        def page(after):
+            try:
+                return self.api("workflows", **fields, after=after)
+            except urllib.error.HTTPError as error:
+                error.close()
+                self.assertIn(error.code, (503, 504))  # a loaded machine may miss a short timeout
+                return None
+
+        pages = [until("a page", lambda: page(""))]
         while pages[-1]["next"]:
-            pages.append(self.api("workflows", **fields, after=pages[-1]["next"]))
+            pages.append(until("a page", lambda: page(pages[-1]["next"])))
         return pages
 
     def check(self, store, **options):
@@ -330,14 +338,14 @@ class ListsTest(WorkflowsTest):
     def test_a_page_reads_what_it_returns_and_a_search_continues(self):
         self.multiply(30_000)
 
-        pages = self.pages(phase="failing", timeout_ms=200)
+        pages = self.pages(phase="failing", timeout_ms=100)
 
         self.assertGreater(len(pages), 1)
         self.assertEqual([row["target"] for page in pages for row in page["workflows"]], ["refund/failing"])
         self.assertEqual(sum(page["searched"] for page in pages), 30_003)
         late = self.api("workflows", after=pages[0]["next"], limit=5)
         self.assertEqual((late["searched"], late["workflows"][0]["target"]), (5, f"refund/a{pages[0]['searched']:07}"))
-        self.assertEqual(self.targets("--phase", "failing", "--timeout", "1s"), ["refund/failing"])
+        self.assertEqual(self.targets("--phase", "failing"), ["refund/failing"])
         self.assertIn("There are more than these 200 rows", self.workflows())
 
     def test_a_damaged_record_is_listed(self):

@@ -21,13 +21,14 @@ cmd_dashboard() {
   esac
   install_packages build dashboard
   install_node_tools
-  build_targets quern_tool quern_shop_node quern_sample_shop quern_sample_market
+  build_targets quern_tool quern_shop_node quern_workflow_node quern_sample_shop quern_sample_market
   exec 9>&-
   if [[ ${1:-} == --first-paint ]]; then exec node tests/dashboard/first_paint.js "build/$preset" "${@:2}"; fi
   say "==> test the dashboard and the shop"
   node --test-reporter=spec tests/dashboard/modules_test.js &&
     node --test-reporter=spec tests/shop/page_test.js "build/$preset" &&
     node --test-reporter=spec tests/dashboard/single_node_test.js "build/$preset" &&
+    node --test-reporter=spec tests/dashboard/workflows_test.js "build/$preset" &&
     node --test-reporter=spec tests/dashboard/browser_test.js "build/$preset" "$@" ||
     fail "tests of the dashboard" "see above; build/dashboard has screenshots" "./dev dashboard"
 }
