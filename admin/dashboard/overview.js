@@ -19,6 +19,8 @@ const DETAILS = {
   node_lost: href('timeline', { lane: 'members' }),
   unanswered: href('map'),
   worker_held: href('timeline', { lane: 'handlers' }),
+  workflows_failing: href('workflows', { phase: 'failing' }),
+  workflows_stalled: href('workflows', { phase: 'stalled' }),
 };
 
 export const charts = [
