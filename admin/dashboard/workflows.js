@@ -8,7 +8,7 @@ import { forgetSearch, searched } from './workflow_search.js';
 
 const FILTERS = ['failing', 'stalled', 'running', 'waiting', 'succeeded', 'failed', 'cancelled'];
 
-let known = { kinds: [], datacenters: [] }; // from the latest answer, so that the switches stay while a list loads
+let known = { kind_names: [], datacenter_names: [] }; // from the latest answer, so that the switches stay while a list loads
 
 export function workflows(page) {
   const { phase, after, datacenter, target = '' } = page.fields;
@@ -30,8 +30,8 @@ export function workflows(page) {
   return split(card('Workflows', finder,
     h('div.switches.filters', null,
       choices(chosen, 'phase', [['', 'all'], ...options(FILTERS)]),
-      choices(chosen, 'kind', [['', 'all kinds'], ...options(known.kinds)]),
-      known.datacenters.length > 1 && choices(chosen, 'datacenter', options(known.datacenters))),
+      choices(chosen, 'kind', [['', 'all kinds'], ...options(known.kind_names)]),
+      known.datacenter_names.length > 1 && choices(chosen, 'datacenter', options(known.datacenter_names))),
     loaded(list, (answer) => [rows(page, answer, list.isBusy), list.proceed ? progress(page, list) : pager(page, answer.next)]),
   ), details(page, isOne && target));
 }

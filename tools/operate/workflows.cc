@@ -60,8 +60,9 @@ int ListWorkflows(Session& session, const v1::WorkflowsRequest& request) {
   v1::WorkflowsResponse response;
   if (Status read = session.List("Workflows", request, &response); !read.ok())
     return session.Fail(read);
-  // These two have the values of the first page. A node that cannot continue a search has no `searched`.
-  const bool is_cut = response.incomplete() && response.searched() == 0 && response.kinds().empty();
+  // These fields are those of the first page. A node that cannot continue a search sets only `incomplete`.
+  const bool is_cut =
+      response.incomplete() && response.searched() == 0 && response.kind_names().empty();
   response.set_incomplete(is_cut || !response.next().empty());
   response.clear_searched();
   TextTable table({{"WORKFLOW"},

@@ -83,7 +83,7 @@ Status AddWorkflowPage(const Call& call, const v1::WorkflowsRequest& request,
   if (!unsearched.ok()) return unsearched.status();
   if (!unsearched->empty()) response.set_next(*unsearched);
   response.set_incomplete(!response.next().empty());
-  for (const std::string& kind : search.kinds()) response.add_kinds(kind);
+  for (const std::string& kind : search.kinds()) response.add_kind_names(kind);
   for (const Status& why : search.omissions()) AddUnanswered(response, call.node.name, why);
   return absl::OkStatus();
 }
@@ -221,7 +221,8 @@ void FinishWorkflows(const Call& call, const v1::WorkflowsRequest& /*request*/,
                      v1::WorkflowsResponse& response) {
   if (!call.node.writable) response.set_writable(false);
   for (const datacenter::DatacenterInfo& known : call.node.host.membership().datacenters) {
-    if (known.state != datacenter::DatacenterState::kInactive) response.add_datacenters(known.id);
+    if (known.state != datacenter::DatacenterState::kInactive)
+      response.add_datacenter_names(known.id);
   }
 }
 
