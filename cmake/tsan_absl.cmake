@@ -3,7 +3,7 @@ include_guard(GLOBAL)
 
 add_library(quern_tsan_absl STATIC ${CMAKE_CURRENT_LIST_DIR}/tsan_absl.cc)
 target_compile_features(quern_tsan_absl PRIVATE cxx_std_23)
-target_compile_options(quern_tsan_absl PRIVATE -fsanitize=${QUERN_SANITIZE})
+target_compile_options(quern_tsan_absl PRIVATE -fsanitize=${QUERN_SANITIZE} -Wno-cpp)  # an older abseil includes <ciso646>
 target_link_libraries(quern_tsan_absl PUBLIC absl::synchronization)
 target_link_libraries(quern_options INTERFACE quern_tsan_absl)
 

@@ -5,6 +5,7 @@
 
 #include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/internal/record_format.h"
+#include "quern/runtime/internal/utf8.h"
 #include "quern/workflow/flow.h"
 #include "workflow/progress.h"
 
@@ -89,6 +90,12 @@ StatusOr<WorkflowInfo> Describe(const Record& record) {
   }
   add_fan_outs(UINT32_MAX);
   return info;
+}
+
+std::string SummaryOf(const Outcome& outcome) {
+  constexpr size_t kSummaryBytesMax = 200;
+  const std::string text = ErrorText(outcome);
+  return std::string(internal::Utf8Prefix(text, kSummaryBytesMax));
 }
 
 bool KeepsFailing(const Record& record) {

@@ -10,6 +10,9 @@ namespace quern::workflow {
 Status NotStarted();
 StatusOr<WorkflowInfo> Describe(const Record& record);
 
+// Returns the code and the beginning of the text of an error, or "".
+std::string SummaryOf(const Outcome& outcome);
+
 // Returns true if a step has failed kWorkflowFailuresReported times, and is still being retried.
 bool KeepsFailing(const Record& record);
 

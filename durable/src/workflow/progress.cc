@@ -349,7 +349,7 @@ bool Progress::Resolve(uint32_t position, Entry& entry) {
     return entry.sort == Sort::kSignal && one.type == entry.type && one.arrived <= entry.due;
   });
   if (Cancels(record_.cancellation, entry)) {
-    entry.last_failure = entry.outcome.code == 0 ? "" : entry.outcome.bytes;
+    entry.last_failure = SummaryOf(entry.outcome);
     entry.outcome = Outcome::Of(absl::CancelledError("the workflow was cancelled"));
     for (auto& [first, all] : record_.fan_outs)
       all.is_cancelled |= first <= position && position < first + all.count;

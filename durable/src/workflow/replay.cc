@@ -12,9 +12,9 @@
 #include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/internal/quarantine.h"
 #include "quern/runtime/internal/system_access.h"
-#include "quern/runtime/internal/utf8.h"
 #include "quern/support/backoff.h"
 #include "schedule/recurrence.h"
+#include "workflow/describe.h"
 #include "workflow/progress.h"
 
 namespace quern::workflow {
@@ -26,7 +26,6 @@ constexpr int kCallsPerUnwinding = 1000;
 
 // All() begins no further step while so many wait for another attempt, because each of those has an entry.
 constexpr size_t kFailingStepsMax = 256;
-constexpr size_t kLastFailureBytesMax = 200;
 
 struct Unwinding {};
 
@@ -188,10 +187,7 @@ std::string Replay::KeyOf(uint32_t position) const { return absl::StrCat(id_, "-
 Note Replay::NoteOf(uint32_t position, Bytes result) const {
   Note note{number_, id_, position, entries_.at(position), next_};
   Entry& step = note.entry;
-  if (step.outcome.code != 0) {
-    const std::string text = Status(step.outcome.status().code(), step.outcome.bytes).ToString();
-    step.last_failure = internal::Utf8Prefix(text, kLastFailureBytesMax);
-  }
+  step.last_failure = SummaryOf(step.outcome);
   step.has_ended = true;
   step.changed = system_.clock().WallNow();
   step.outcome = Outcome::Of(std::move(result));
