@@ -123,10 +123,17 @@ void CheckoutInTransaction(const Trial& trial) {
       const std::string id = std::to_string(number);
       const auto [wallet, low, high] = stocked.Choose(random);
       const HeaderScope key({{kIdempotencyKeyHeader, id}});
-      Must(stocked.nodes().of(caller).Grain<market::OrderApi>(id).Ask(
-          market::Checkout{std::to_string(wallet),
-                           {{std::to_string(low), 1}, {std::to_string(high), 1}}},
-          kCallTimeout));
+      const auto order = stocked.nodes().of(caller).Grain<market::OrderApi>(id);
+      const market::Checkout checkout{std::to_string(wallet),
+                                      {{std::to_string(low), 1}, {std::to_string(high), 1}}};
+      // An overloaded product refuses early, and the wait counts towards the latency.
+      const Time deadline = SystemClock().Now() + kCallTimeout;
+      auto receipt = order.Ask(checkout, kCallTimeout);
+      while (absl::IsUnavailable(receipt.status()) && SystemClock().Now() < deadline) {
+        Pause(kPollEvery);
+        receipt = order.Ask(checkout, kCallTimeout);
+      }
+      Must(std::move(receipt));
     });
   });
   run.Print(Duration::zero());

@@ -12,6 +12,8 @@ namespace {
 
 // Transactions that have given up leave their places behind until the queue is empty, or until there are so many.
 constexpr size_t kLockPlacesMax = 1 << 16;
+// The first holds include activations and new connections, so a few brief ones predict nothing.
+constexpr Duration kFirstHoldsMin = std::chrono::milliseconds(500);
 
 const transaction::Lock* AsLockRequest(Envelope& envelope) {
   return IsLockRequest(envelope) ? static_cast<const transaction::Lock*>(envelope.message())
@@ -23,8 +25,9 @@ const transaction::Lock* AsLockRequest(Envelope& envelope) {
 Duration LockQueue::Times::Usual() const {
   const auto known = static_cast<int64_t>(std::min(count_, times_.size()));
   if (known < 2) return Duration::zero();
-  return (std::accumulate(times_.begin(), times_.end(), Duration()) - std::ranges::max(times_)) /
-         (known - 1);
+  const Duration sum =
+      std::accumulate(times_.begin(), times_.end(), Duration()) - std::ranges::max(times_);
+  return count_ < times_.size() && sum < kFirstHoldsMin ? Duration::zero() : sum / (known - 1);
 }
 
 Status LockQueue::Admit(Envelope& ask, Time now) {
