@@ -274,6 +274,9 @@ std::function<bool()> GrainCaller::EarlierCallsHaveEnded() {
   return impl_->shards().EarlierCallsHaveEnded();
 }
 void GrainCaller::HandBackAsks() { impl_->lines().sender().relayed().HandBack(); }
+void GrainCaller::SetClaimHere(ClaimHere claim) {
+  impl_->lines().sender().relayed().SetClaimHere(std::move(claim));
+}
 void GrainCaller::Stop() { impl_->lines().Stop(); }
 
 }  // namespace quern::cluster

@@ -164,7 +164,9 @@ InboundMessages::InboundMessages(NodeContext& context, GrainCaller& caller, Loca
                                                *context.options.random,
                                                context.network->message_bytes_max())),
       fence_(fence),
-      lost_routes_(context, caller, locator, fence) {}
+      lost_routes_(context, caller, locator, fence) {
+  caller.SetClaimHere(kept_->ClaimHere());
+}
 
 InboundMessages::~InboundMessages() = default;
 

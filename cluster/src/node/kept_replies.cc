@@ -23,9 +23,20 @@ void Answer(RemoteMessage ask, const EncodedReply& reply) {
   std::move(ask).Complete(reply.body, {});
 }
 
+void FailAsForgotten(RemoteMessage ask) {
+  std::move(ask).Fail(absl::DeadlineExceededError(
+      "the ask has moved with its receiver, and its reply is no longer kept"));
+}
+
 }  // namespace
 
 struct KeptReplies::Table {
+  std::shared_ptr<Entry> Find(const std::string& mark) {
+    const absl::MutexLock lock(&mutex);
+    const auto found = entries.find(mark);
+    return found == entries.end() ? nullptr : found->second.lock();
+  }
+
   absl::Mutex mutex;
   // By ticket and by token.
   std::unordered_map<std::string, std::weak_ptr<Entry>> entries ABSL_GUARDED_BY(mutex);
@@ -100,21 +111,22 @@ class KeptReplies::Entry : public std::enable_shared_from_this<Entry> {
 KeptReplies::KeptReplies(NodeContext& context)
     : context_(context), table_(std::make_shared<Table>()) {}
 
-std::shared_ptr<KeptReplies::Entry> KeptReplies::Find(const std::string& mark) const {
-  const absl::MutexLock lock(&table_->mutex);
-  const auto found = table_->entries.find(mark);
-  return found == table_->entries.end() ? nullptr : found->second.lock();
+GrainCaller::ClaimHere KeptReplies::ClaimHere() const {
+  return [table = table_](const std::string& token, RemoteMessage ask) {
+    const std::shared_ptr<Entry> entry = table->Find(token);
+    if (entry == nullptr) return FailAsForgotten(std::move(ask));
+    entry->Await(std::move(ask), nullptr);
+  };
 }
 
 std::optional<RemoteMessage> KeptReplies::Take(const std::string& mark, RemoteMessage ask,
                                                ArrivedMessage& arrived, NetworkInbox& inbox) {
   std::weak_ptr<RemoteAsker>* const asker = arrived.asker;
   if (mark.starts_with(kTokenMark)) {
-    if (const std::shared_ptr<Entry> entry = Find(mark); entry && entry->IsFor(arrived)) {
+    if (const std::shared_ptr<Entry> entry = table_->Find(mark); entry && entry->IsFor(arrived)) {
       entry->Await(std::move(ask), asker);
     } else {
-      std::move(ask).Fail(absl::DeadlineExceededError(
-          "the ask has moved with its receiver, and its reply is no longer kept"));
+      FailAsForgotten(std::move(ask));
     }
     return std::nullopt;
   }
@@ -136,7 +148,7 @@ std::optional<RemoteMessage> KeptReplies::Take(const std::string& mark, RemoteMe
 }
 
 std::string KeptReplies::TokenOf(const std::string& ticket) {
-  const std::shared_ptr<Entry> entry = Find(ticket);
+  const std::shared_ptr<Entry> entry = table_->Find(ticket);
   std::string token = entry == nullptr ? "" : entry->Token(*context_.options.random);
   if (token.empty()) return token;
   const absl::MutexLock lock(&table_->mutex);

@@ -15,6 +15,7 @@
 #include <string>
 
 #include "node/node_context.h"
+#include "quern/cluster/grain_caller.h"
 #include "quern/runtime/network_inbox.h"
 
 namespace quern::cluster {
@@ -29,14 +30,15 @@ class KeptReplies {
   std::optional<RemoteMessage> Take(const std::string& mark, RemoteMessage ask,
                                     ArrivedMessage& arrived, NetworkInbox& inbox);
 
+  // Returns a function that gives the reply of a token to an ask of this node. It may outlive this object.
+  GrainCaller::ClaimHere ClaimHere() const;
+
   // Returns the token that claims the reply of `ticket`, or "" if that ask has ended. Executor only.
   std::string TokenOf(const std::string& ticket);
 
  private:
   class Entry;
   struct Table;
-
-  std::shared_ptr<Entry> Find(const std::string& mark) const;
 
   NodeContext& context_;
   const std::shared_ptr<Table> table_;  // an ask may end after this object

@@ -90,6 +90,9 @@ bool RelayedAsks::Intercepts(const GrainCallPtr& call, const remoting::UserReply
 }
 
 void RelayedAsks::Claim(const GrainCallPtr& call, const Location& host, const std::string& token) {
+  // A node has no connection to itself.
+  if (claim_here_ != nullptr && host.peer.process_id == parts_.network.identity().process_id)
+    return claim_here_(token, std::move(call->message));
   const RelayPtr relay(new AskRelay{.call = call, .host = host, .mark = token});
   const bool is_relayed = CameFromPeer(*call);
   call->relay = relay;

@@ -44,6 +44,8 @@ class RelayedAsks : public std::enable_shared_from_this<RelayedAsks> {
 
   explicit RelayedAsks(Parts parts) : parts_(std::move(parts)) {}
 
+  void SetClaimHere(GrainCaller::ClaimHere claim) { claim_here_ = std::move(claim); }
+
   // Gives a ticket to a call that is about to go to `host`, and adds that to `chain`. Returns null if the
   // asker is not a peer. Otherwise pass the result to NoteSent() once the ask is sent.
   RelayPtr Begin(const GrainCallPtr& call, const Location& host, std::vector<std::string>& chain);
@@ -64,6 +66,7 @@ class RelayedAsks : public std::enable_shared_from_this<RelayedAsks> {
   void AskForToken(const RelayPtr& relay, const GrainCall& call);
 
   const Parts parts_;
+  GrainCaller::ClaimHere claim_here_;
   std::atomic<uint64_t> tickets_{0};
   absl::Mutex mutex_;
   std::vector<std::weak_ptr<AskRelay>> sent_ ABSL_GUARDED_BY(mutex_);

@@ -173,6 +173,9 @@ class GrainCaller {
   // Has the peers whose asks this node has forwarded fetch the replies from the new hosts. These calls then
   // end here. It applies to the asks that have been sent so far. Executor only.
   void HandBackAsks();
+  // Sets where an ask gets its reply if it was handed back, and its new host is this node. Call it before the first ask.
+  using ClaimHere = std::function<void(const std::string& token, RemoteMessage ask)>;
+  void SetClaimHere(ClaimHere claim);
 
   // Fails waiting and later messages with UNAVAILABLE. Executor only.
   void Stop();
