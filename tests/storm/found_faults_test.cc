@@ -72,6 +72,12 @@ INSTANTIATE_TEST_SUITE_P(
         Found{"ProducersOfTwoNodesDoNotStarveEachOther",
               "world seed=789 seconds=34 stream producer callers=3 period_ms=32000 work_ms=3000 "
               "nested=1"},
+        Found{"AnAskThatMovesToTheNodeOfItsAskerGetsItsReply",
+              "world seed=231 seconds=22 nodes=1 stream workflow work_ms=8000 "
+              "stream outbox period_ms=2000 keys=4 start_ms=1500 event deploy"},
+        Found{"TheTransactionOfAWorkflowOutlastsASlowActivation",
+              "world seed=193 seconds=2 nodes=1 stream workflow variant=2 keys=4 work_ms=3000 "
+              "timeout_ms=120000 idle_ms=400 start_ms=6000 width=8 event deploy at_ms=19645"},
         Found{"AStopFinishesTheValuesOfItsOwnSenders",
               "world seed=893 seconds=6 nodes=1 stream channel period_ms=4000 work_ms=250 "
               "event overload stream=channel for_ms=6000 amount=2 "

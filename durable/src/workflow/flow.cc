@@ -16,6 +16,9 @@ using workflow::Sort;
 
 namespace {
 
+// The usual timeouts that make up the longest one which a transaction may have.
+constexpr int kTransactionTimeoutsMax = 12;
+
 // Makes the attempt of a single step if that is due, and returns its result.
 Bytes TryAlone(workflow::Replay& replay, uint32_t position, std::string_view name,
                const StepPolicy& policy, const workflow::Replay::Work& work) {
@@ -72,14 +75,18 @@ Bytes Flow::RunTransaction(const Call& call, std::vector<Participant> grains,
     replay_.BeginCommit(position);
     return result;
   };
-  return TryAlone(replay_, position, call.name, call.policy, [&](const Attempt&, Status&) -> Bytes {
-    Bytes result = quern::Transact(grains, work_and_note);
-    if (!absl::IsUnknown(result.status()) &&
-        (has_begun || !absl::IsFailedPrecondition(result.status())))
-      return result;
-    replay_.Stall(std::string(result.status().message()));
-    return absl::UnavailableError(result.status().message());
-  });
+  return TryAlone(
+      replay_, position, call.name, call.policy, [&](const Attempt& attempt, Status&) -> Bytes {
+        // Each attempt gets more time. Otherwise a slow grain would keep the workflow from ending.
+        const Duration timeout =
+            TransactionOptions().timeout * std::min(attempt.number, kTransactionTimeoutsMax);
+        Bytes result = quern::Transact(grains, work_and_note, {.timeout = timeout});
+        if (!absl::IsUnknown(result.status()) &&
+            (has_begun || !absl::IsFailedPrecondition(result.status())))
+          return result;
+        replay_.Stall(std::string(result.status().message()));
+        return absl::UnavailableError(result.status().message());
+      });
 }
 
 Bytes Flow::Wait(std::string_view name, std::string_view signal, Duration duration) {
