@@ -359,7 +359,7 @@ class ProducerActor : public Actor<ProducerApi, void(QueueFound), void(Claimed),
     if (!batch.has_value()) return;
     asked_messages_ = batch->messages.size();
     // A consumer that other nodes keep busy would otherwise begin each batch too late to finish it.
-    const int factor = 1 << std::clamp(timeouts_in_a_row_ - 1, 0, kTimeoutDoublingsMax);
+    const int factor = 1 << std::min(timeouts_in_a_row_, kTimeoutDoublingsMax);
     const Duration longest = std::max(options().confirm_timeout, options().give_up_after / 4);
     ask_ = consumer_.ask(*std::move(batch),
                          std::min(SaturatingMultiply(options().confirm_timeout, factor), longest),
