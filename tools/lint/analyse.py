@@ -98,8 +98,9 @@ def make_units(sources: list[Source]) -> list[Unit]:
 
 
 class Analysis:
-    def __init__(self, clang_tidy: str, folder: pathlib.Path):
+    def __init__(self, clang_tidy: str, folder: pathlib.Path, options: tuple[str, ...] = ()):
         self._clang_tidy = clang_tidy
+        self._options = options
         self._folder = folder
 
     def check(self, sources: list[Source]) -> set[str]:
@@ -117,7 +118,7 @@ class Analysis:
         unit.write_text("".join(f'#include "{path}"\n' for path in [*headers, *(ROOT / source.path for source in sources)]))
         folders = dict.fromkeys(word for source in sources for word in pairs(source.folders))
         options = [word for pair in folders for word in pair]
-        command = [self._clang_tidy, *UNIT_OPTIONS, str(unit), "--", *sources[0].alike, *options]
+        command = [self._clang_tidy, *UNIT_OPTIONS, str(unit), "--", *self._options, *sources[0].alike, *options]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         if done.returncode != 0 and not FINDING.search(done.stdout):
             return f"{sources[0].path}:1:1: error: clang-tidy failed: {done.stderr.strip()[-400:]}\n"
@@ -128,6 +129,12 @@ def pairs(folders: tuple[str, ...]) -> list[tuple[str, ...]]:
     """("-Ia", "-isystem", "b") -> [("-Ia",), ("-isystem", "b")]"""
     words = iter(folders)
     return [(word, next(words)) if word == "-isystem" else (word,) for word in words]
+
+
+def library_options(command: str) -> tuple[str, ...]:
+    """Makes clang read the standard library of the compiler in `command`. The system's may be older."""
+    library = subprocess.check_output([shlex.split(command)[0], "-print-libgcc-file-name"], text=True)
+    return (f"--gcc-install-dir={pathlib.Path(library.strip()).parent}",)
 
 
 def main(words: list[str]) -> int:
@@ -147,7 +154,7 @@ def main(words: list[str]) -> int:
 
     folder = arguments.build / "clang-tidy"
     folder.mkdir(exist_ok=True)
-    analysis = Analysis(arguments.clang_tidy, folder.resolve())
+    analysis = Analysis(arguments.clang_tidy, folder.resolve(), library_options(next(iter(commands.values()))))
     findings: set[str] = set()
     with ThreadPoolExecutor(arguments.jobs) as pool:
         for found in pool.map(lambda unit: analysis.check(unit.sources), units):
