@@ -3,6 +3,7 @@
 #include <thread>
 #include <vector>
 
+#include <absl/synchronization/blocking_counter.h>
 #include <absl/synchronization/notification.h>
 #include <gtest/gtest.h>
 
@@ -27,11 +28,13 @@ enum class BusyIn : uint8_t { kWait, kOffload, kOnActivate };
 
 // It is busy once, in its first activation or with its first message. It adds the numbers.
 struct Busy : Grain<BusyApi> {
-  Busy(BusyIn its_way, absl::Notification* has_begun) : way(its_way), begun(has_begun) {}
+  Busy(BusyIn its_way, absl::Notification* has_begun, absl::BlockingCounter* unhandled)
+      : way(its_way), begun(has_begun), left(unhandled) {}
 
   Status OnActivate() override { return way == BusyIn::kOnActivate ? BeBusy() : absl::OkStatus(); }
   int64_t On(const int64_t& n) {
     BeBusy().IgnoreError();
+    if (n != 0) left->DecrementCount();
     return sum += n;
   }
   Status BeBusy() const {
@@ -44,6 +47,7 @@ struct Busy : Grain<BusyApi> {
 
   const BusyIn way;
   absl::Notification* const begun;
+  absl::BlockingCounter* const left;
   int64_t sum = 0;
 };
 
@@ -55,6 +59,7 @@ INSTANTIATE_TEST_SUITE_P(GrainsAndStatelessWorkers, StopMailboxTest,
 
 TEST_P(StopMailboxTest, TheMessagesMoveToAnotherNode) {
   absl::Notification begun;
+  absl::BlockingCounter left(3);
   GrainOptions options{.placement = {.strategy = PlacementStrategy::kLocal}};
   options.stateless_workers = std::get<int>(GetParam());
   ClusterNodeOptions node{.cluster = "stop-mailbox", .log = LogLevel::kError};
@@ -62,7 +67,7 @@ TEST_P(StopMailboxTest, TheMessagesMoveToAnotherNode) {
   node.lease = 20s;
   // A host of stateless workers would ask one of its own.
   const auto caller = ClusterNode::Start(node).value();
-  node.kinds = {KindOf<Busy>(options, std::get<BusyIn>(GetParam()), &begun)};
+  node.kinds = {KindOf<Busy>(options, std::get<BusyIn>(GetParam()), &begun, &left)};
   const auto stays = ClusterNode::Start(node).value();
   const auto stops = ClusterNode::Start(node).value();
   for (const int64_t n : {0, 1, 1, 1}) stops->Grain<BusyApi>("b").Tell(n);
@@ -70,7 +75,11 @@ TEST_P(StopMailboxTest, TheMessagesMoveToAnotherNode) {
 
   ASSERT_THAT(stops->Stop(), IsOk());
 
-  EXPECT_THAT(caller->Grain<BusyApi>("b").Ask(int64_t{0}, kPatience), IsOkAndHolds(3));
+  // Stateless workers share a backlog that has moved, so none of them has the whole sum.
+  const auto sum = caller->Grain<BusyApi>("b").Ask(int64_t{0}, kPatience);
+  EXPECT_THAT(sum, IsOkAndHolds(options.stateless_workers == 0 ? ::testing::Matcher<int64_t>(3)
+                                                               : ::testing::Le(3)));
+  left.Wait();
 }
 
 // Its last save fails, because the state is too large.

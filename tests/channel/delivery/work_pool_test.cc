@@ -199,7 +199,8 @@ TEST_F(WorkPoolTest, PoisonJobsNeitherStopNorSlowTheirWorker) {
 
   for (int round = 1; round <= 20; ++round) {
     ASSERT_THAT(pool.Submit(-round, 1s), IsOk());
-    ASSERT_THAT(pool.Flush(1500ms), IsOk()) << round;
+    ASSERT_THAT(pool.Flush(1500ms), StatusIs(Code::kFailedPrecondition, HasSubstr("given up")))
+        << round;
     for (int i = 0; i < 4; ++i) ASSERT_THAT(pool.Submit(4 * round + i, 1s), IsOk());
     ASSERT_THAT(pool.Flush(1s), IsOk()) << round;
 

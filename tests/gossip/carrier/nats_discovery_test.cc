@@ -114,8 +114,9 @@ TEST_F(NatsDiscoveryTest, AServerThatHangsIsGivenUp) {
   ASSERT_GT(pid, 0);
 
   kill(pid, SIGSTOP);
-  Status found = Find(provider).status();
-  if (found.ok()) found = Find(provider).status();  // the signal takes a moment
+  Status found;
+  // The threads of the server stop only once one of them has been scheduled to take the signal.
+  for (int i = 0; i < 1000 && found.ok(); ++i) found = Find(provider).status();
   kill(pid, SIGCONT);
 
   EXPECT_THAT(found, StatusIs(kUnavailable));
