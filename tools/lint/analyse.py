@@ -30,7 +30,7 @@ DEFINITION = re.compile(r"(?!using [^=]+;|template|static_assert|TEST|TYPED_TEST
                         r"[^=({;]*?(?<![\w:])(\w+)(?: final)?\s*(?:[=({;\[]|: |$)")
 RAW_STRING = re.compile(r'R"(\w*)\(.*?\)\1"', re.DOTALL)
 # Makes no difference to what a source says.
-INDIFFERENT = re.compile(r"-[OWgf]|--param|-DNDEBUG$|-DBOOST_\w+_NO_LIB$")
+INDIFFERENT = re.compile(r"-[OWgf]|-munroll|-mvzeroupper$|--param|-DNDEBUG$|-DBOOST_\w+_NO_LIB$")
 DOES_NOT_COMPILE = "[clang-diagnostic-error]"
 
 
