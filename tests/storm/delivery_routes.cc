@@ -109,8 +109,9 @@ class ProducerRoute : public AccountRoute {
 
   Status Open(const Process& process) override {
     auto producer = ReliableProducer<Job>::Open(*process.system, AccountOf(*process.system, 0));
-    if (producer.ok()) producers_.emplace(&process, *std::move(producer));
-    return producer.status();
+    if (!producer.ok()) return producer.status();
+    producers_.emplace(&process, *std::move(producer));
+    return absl::OkStatus();
   }
   Status Send(const Process& process, Piece& piece) override {
     return producers_.at(&process).Send(Job{piece.id}, FromMillis(piece.timeout)).status();

@@ -28,8 +28,9 @@ class Puller : public Worker {
     auto jobs = context.system().Receive<Job>(NameOf(stream.feature), options);
     if (!jobs.ok()) return jobs.status();
     auto feed = jobs->ReceiveInto(Self());
-    if (feed.ok()) feed_ = *std::move(feed);
-    return feed.status();
+    if (!feed.ok()) return feed.status();
+    feed_ = *std::move(feed);
+    return absl::OkStatus();
   }
 
  private:
@@ -48,8 +49,9 @@ class ChannelRoute : public Route {
     auto sender = process.system->Send<Job>(name, {.timeout = FromMillis(stream().timeout_ms),
                                                    .delivery = ModeOf(stream()),
                                                    .stay_open = true});
-    if (sender.ok()) senders_.emplace(&process, *std::move(sender));
-    return sender.status();
+    if (!sender.ok()) return sender.status();
+    senders_.emplace(&process, *std::move(sender));
+    return absl::OkStatus();
   }
 
   Status Send(const Process& process, Piece& piece) override {

@@ -55,7 +55,7 @@ std::optional<std::string> InChildProcess(const std::function<std::string()>& wo
   int status = 0;
   QUERN_CHECK(::waitpid(child, &status, 0) == child);
   std::string bytes;
-  std::rewind(result);
+  QUERN_CHECK(std::fseek(result, 0, SEEK_SET) == 0);
   for (int byte = 0; (byte = std::fgetc(result)) != EOF;) bytes += static_cast<char>(byte);
   std::fclose(result);
   return status == 0 ? std::optional(bytes) : std::nullopt;

@@ -128,7 +128,7 @@ std::string WorkflowHead(const v1::Workflow& one, size_t columns) {
                                   one.version(), ", started ", MillisText(one.age_ms()), " ago");
   if (one.ended_at_ms() != 0) head += ", ended at " + WorkflowTimeText(one.ended_at_ms());
   if (one.unread_signals() != 0) head += ", " + CountText(one.unread_signals(), "unread signal");
-  head += ".";
+  head += '.';
   if (one.queued()) head += " Its next step waits for a place on its node.";
   if (one.awaits_cancellation()) head += " A cancellation is stored, and has reached no wait yet.";
   return Paragraph("", Printable(head), columns) +

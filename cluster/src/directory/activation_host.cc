@@ -78,7 +78,8 @@ void ActivationHost::Report(const Member& owner, const std::set<uint32_t>& parti
   start();
   for (const uint32_t partition : partitions) {
     std::vector<v1::Activation>& more = by_partition[partition];
-    const auto so_far = static_cast<size_t>(report.activations_size() + report.forwarded_size());
+    const size_t so_far = static_cast<size_t>(report.activations_size()) +
+                          static_cast<size_t>(report.forwarded_size());
     if (so_far > 0 && so_far + more.size() + forwarded[partition].size() > kReportActivationsMax) {
       SendReport(owner, std::exchange(report, {}), open);
       start();
