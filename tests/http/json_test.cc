@@ -55,7 +55,8 @@ TEST(JsonTest, BareValuesAreTheirJson) {
   EXPECT_THAT(ToJson(every::Color::kBlue), IsOkAndHolds("\"Blue\""));
   EXPECT_THAT(FromJson<std::vector<bool>>("[true, false]"), IsOkAndHolds(std::vector{true, false}));
   for (const WallTime end : {WallTime::min(), WallTime::max()}) {
-    EXPECT_THAT(FromJson<WallTime>(ToJson(end).value()), IsOkAndHolds(end));
+    // A matcher would print the time, and libstdc++ overflows when it prints the earliest one.
+    EXPECT_TRUE(FromJson<WallTime>(ToJson(end).value()).value() == end);
   }
   EXPECT_THAT(FromJson<double>("1e-3"), IsOkAndHolds(0.001));
   EXPECT_FALSE(FromJson<int32_t>("3000000000").ok());
