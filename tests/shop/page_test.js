@@ -15,6 +15,7 @@ import { eventually, start } from '../dashboard/processes.js';
 
 const PROGRAM = join(process.argv[2], 'samples/shop/shop');
 const LIVE_MS = 15_000;
+const DOUBLE_CLICK_MS = 500; // as in page.html
 const STARTING = 'this node is starting: try another one'; // with the status 503, from binding the port until the node has joined
 
 let browser, data, node, url;
@@ -226,6 +227,15 @@ async function holdAnswer(tab, pattern) {
   return { handled };
 }
 
+// Holds the page's next timer of this length, and returns a function that fires it. Its other timers run as usual, which its reads need.
+async function holdTimer(tab, milliseconds) {
+  await tab.evaluate((held) => {
+    const real = setTimeout;
+    window.setTimeout = (fire, ms) => (ms === held && !window.fireHeld ? (window.fireHeld = fire) : real(fire, ms));
+  }, milliseconds);
+  return () => tab.evaluate(() => window.fireHeld());
+}
+
 describe('The page of the market', () => {
   // It declines the customer `declined`, and answers the others once `opened` has resolved.
   const provider = { payments: [], opened: null };
@@ -257,16 +267,14 @@ describe('The page of the market', () => {
 
   it('deposits once for two taps, although the first has its answer', async () => {
     const tab = await open('ben');
-    await tab.clock.install();
-    await tab.clock.pauseAt(Date.now() + 60_000);
+    const endDoubleClick = await holdTimer(tab, DOUBLE_CLICK_MS);
     const keys = keysOf(tab, /Deposit/);
 
     await deposit(tab);
     await eventually(async () => assert.equal(await tab.evaluate(() => sessionStorage.intent), undefined));
-    await tab.clock.runFor(300);
     await shows(tab, '#balance', /^€20\.00$/);
     await button(tab, 'Add €20').click({ force: true });
-    await tab.clock.resume();
+    await endDoubleClick();
 
     await isIdle(tab);
     assert.equal(keys.length, 1);
