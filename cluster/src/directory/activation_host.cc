@@ -230,6 +230,7 @@ void ActivationHost::OnNotStarted(const GrainId& id, const Order& order, const S
   // report.
   const bool was_reported = hosted_.find(id)->second.ordered_in != core_.version();
   const bool refused = IsRefusal(why);
+  core_.port->OnNotHosted(id, order.epoch);
   if (!refused) {
     const Time until = TimeAfter(core_.clock.Now(), core_.options.call_timeout);
     failed_.Add(id, {order.epoch, WithoutOutcomeMark(why), until});

@@ -383,6 +383,13 @@ void InboundMessages::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   if (epoch.home_term != 0) fence_->Announce(id, epoch);
 }
 
+// No message is forwarded from this process, so only those from the mailbox count.
+void InboundMessages::OnNotStarted(const GrainId& id, const Epoch& epoch) {
+  if (!caller_.HoldsFrom(id, context_.process_id)) return;
+  lost_routes_.NoteForwarded(id);
+  fence_->Announce(id, epoch);
+}
+
 std::optional<RemoteMessage> InboundMessages::DecodeFromBatch(
     NetworkInbox& inbox, const remoting::UserMessage& ask,
     std::function<void(remoting::UserReply)> on_answer) const {

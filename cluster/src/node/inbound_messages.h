@@ -59,6 +59,8 @@ class InboundMessages {
 
   // Notes the end of an activation, whose answers to batches may not have been sent yet.
   void OnDeactivated(const GrainId& id, const Epoch& epoch);
+  // Announces this node as a forwarder if an activation that has failed to start had tells in its mailbox.
+  void OnNotStarted(const GrainId& id, const Epoch& epoch);
 
   // Records that all activations here have ended. From now on messages to grains are not delivered
   // here, because this node is fenced and would refuse them.

@@ -69,7 +69,10 @@ void LineDriver::FlushTellsOf(const GrainId& sender, const Epoch& epoch,
   const std::vector<GrainId> receivers = shards_.TakeReceivers(sender);
   if (receivers.empty()) return done();
   const std::shared_ptr<CallerShards> shards(shared_from_this(), &shards_);
-  const SenderFlush::Parts parts{executor_, clock_, *flusher_, options_, shards};
+  const auto send_line = [this](const GrainId& id, const Location& location) {
+    WithLine(id, [&](WaitingLine& line) { line.SetLocation(location); });
+  };
+  const SenderFlush::Parts parts{executor_, clock_, *flusher_, options_, shards, send_line};
   const auto flush = std::make_shared<SenderFlush>(parts, receivers, std::move(done));
   flush->Limit();
   for (const GrainId& receiver : receivers) {

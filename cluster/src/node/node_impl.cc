@@ -184,7 +184,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   views_.SetStoreId(store.id);
   protocol_port_ = std::make_unique<ProtocolPort>(
       context_, system_, [this](uint64_t at_least) { membership_->OnHigherVersion(at_least); });
-  protocol_port_->SetLostRoutes(&receiver_->lost_routes());
+  protocol_port_->SetReceiver(receiver_.get());
   directory_ = std::make_unique<GrainDirectory>(DirectoryOptionsFrom(context_, placer_->local()),
                                                 executor(), *options_.clock, *options_.random,
                                                 *options_.logger, protocol_port_.get());

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "directory/local_activations.h"
-#include "node/lost_routes.h"
+#include "node/inbound_messages.h"
 #include "node/node_context.h"
 #include "node/relocator.h"
 #include "node/same_machine.h"
@@ -43,7 +43,7 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
 
   // Must be called before the directory has a view.
   void SetRelocator(Relocator* relocator) { relocator_ = relocator; }
-  void SetLostRoutes(LostRoutes* lost_routes) { lost_routes_ = lost_routes; }
+  void SetReceiver(InboundMessages* receiver) { receiver_ = receiver; }
 
   // Starts the activations that were ordered so far. They wait for the System's router, because the end of a
   // grain would not be reported without it, and the directory would send callers here for ever.
@@ -104,10 +104,13 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
   }
   uint32_t Pressure() override { return load_.Pressure(); }
   void OnHosted(const GrainId& id) override { relocator_->OnHosted(id); }
+  void OnNotHosted(const GrainId& id, const Epoch& epoch) override {
+    receiver_->OnNotStarted(id, epoch);
+  }
   void OnMoving(const GrainId& id) override { relocator_->OnMoving(id); }
   void FlushForwarder(const GrainId& id, const Location& host,
                       const std::function<void()>& done) override {
-    lost_routes_->FlushForwarder(id, host, [done](const Location&) { done(); });
+    receiver_->lost_routes().FlushForwarder(id, host, [done](const Location&) { done(); });
   }
   bool NeedsTerm(const GrainId& id) override {
     return context_.options.extension != nullptr && context_.options.extension->NeedsTerm(id);
@@ -122,7 +125,7 @@ class ProtocolPort : public MembershipPort, public DirectoryPort {
   const std::function<void(uint64_t at_least)> fetch_view_;
   internal::LoadMeter load_{system_, /*counts_cpu=*/!context_.simulated};
   Relocator* relocator_ = nullptr;
-  LostRoutes* lost_routes_ = nullptr;
+  InboundMessages* receiver_ = nullptr;
   bool has_router_ = false;
   std::vector<std::function<void()>> early_orders_;
 };

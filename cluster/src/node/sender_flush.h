@@ -1,10 +1,13 @@
 // A SenderFlush counts the receivers that still lack the tells of an activation that has ended. The next
 // activation of the sender begins when it is done.
 //
-// The activation of a receiver may itself wait for the sender. So a receiver that is not located is given up
-// once two probes in a row find it unchanged; a slow node or network delays the probes, too, and is awaited.
-// The tells for a receiver that is given up stay in their line with their epoch, so they become dead letters if
-// a message of the next activation reaches that receiver's node first. Executor only.
+// The activation of a receiver may be slow, or itself wait for the sender. So once two probes in a row find a
+// receiver unchanged, its line is sent to the activation that starts, whose mailbox keeps the order. A slow node
+// or network delays the probes, too, and is awaited.
+//
+// A receiver that has no activation, or does not take the line, is given up. Its tells stay in their line with
+// their epoch, so they become dead letters if a message of the next activation reaches that receiver's node
+// first. Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_SENDER_FLUSH_H_
 #define QUERN_CLUSTER_SRC_NODE_SENDER_FLUSH_H_
@@ -29,7 +32,8 @@ class SenderFlush : public std::enable_shared_from_this<SenderFlush> {
     Clock& clock;
     RouteFlusher& flusher;
     const GrainCaller::Options& options;
-    std::weak_ptr<CallerShards> shards;  // the references are valid while it lives
+    std::weak_ptr<CallerShards> shards;  // the other parts are valid while it lives
+    std::function<void(const GrainId&, const Location&)> send_line;
   };
 
   SenderFlush(Parts parts, const std::vector<GrainId>& receivers, std::function<void()> done)
@@ -79,21 +83,27 @@ class SenderFlush : public std::enable_shared_from_this<SenderFlush> {
     (*parts_.options.inspect)(
         id, deadline_, [self = shared_from_this(), id, before](const StatusOr<Location>& found) {
           if (self->parts_.shards.expired()) return;
-          const Epoch epoch = found.ok() ? found->epoch : Epoch();
-          if (!found.ok() || found->is_local) return self->OnProbed(id, epoch, before == epoch);
-          self->parts_.flusher.FlushGrain(
-              id, *found, [=](const Location&) { self->OnProbed(id, epoch, before == epoch); });
+          const Location where = found.value_or(Location());
+          const auto probed = [=](const Location&) { self->OnProbed(id, where, before); };
+          if (!found.ok() || where.is_local) return probed({});
+          self->parts_.flusher.FlushGrain(id, where, probed);
         });
   }
 
-  void OnProbed(const GrainId& id, const Epoch& epoch, bool is_unchanged) {
-    After(is_unchanged ? Duration::zero() : kProbePause,
-          [=, this] { is_unchanged&& IsLocating(id) ? OnFlushed(id) : Probe(id, epoch); });
+  void OnProbed(const GrainId& id, const Location& where, const std::optional<Epoch>& before) {
+    const bool is_unchanged = before == where.epoch;
+    After(is_unchanged ? Duration::zero() : kProbePause, [=, this] {
+      if (!Awaits(id) || !is_unchanged || !IsLocating(id)) return Probe(id, where.epoch);
+      if (where.epoch.IsZero() || !sent_.emplace(id, where.epoch).second) return OnFlushed(id);
+      parts_.send_line(id, where);
+      After(kProbePause, [this, id] { Probe(id, std::nullopt); });
+    });
   }
 
   const Parts parts_;
   const Time deadline_;
   std::set<GrainId> open_;
+  std::set<std::pair<GrainId, Epoch>> sent_;  // the activations to which a line was sent
   const std::function<void()> done_;
   Executor::TimerId timer_ = 0;
 };

@@ -332,6 +332,11 @@ bool GrainHost::Replace(Activation& activation, ActivationEnd& end, bool abandon
       const auto later = end.unhandled.begin() + static_cast<std::ptrdiff_t>(old);
       next.messages.insert(next.messages.begin(), later, end.unhandled.end());
       end.unhandled.erase(later, end.unhandled.end());
+    } else if (router && phase_.load(std::memory_order_acquire) == Phase::kServing) {
+      // The router decides whether a tell outlasts the failure, as for those that it still has.
+      const auto tells = std::ranges::stable_partition(end.unhandled, &Envelope::is_ask);
+      next.messages.insert(next.messages.begin(), tells.begin(), tells.end());
+      end.unhandled.erase(tells.begin(), tells.end());
     }
     not_begun = BeginNext(shard, key, !router, &next);
   }
@@ -350,7 +355,6 @@ bool GrainHost::Replace(Activation& activation, ActivationEnd& end, bool abandon
   const bool of_the_grain = activation.MayServe() &&
                             phase_.load(std::memory_order_acquire) == Phase::kServing &&
                             !superseded && !of_this_program && !interrupted;
-  for (auto& done : ended.waiting) done(of_the_grain ? AsActivationOutcome(end.why) : end.why);
   for (auto& order : next.orders) order.done(not_begun);
   if (!router || phase_.load(std::memory_order_acquire) == Phase::kClosed) {
     FailAll(std::move(next.messages), not_begun.ok() ? Stopping() : not_begun);
@@ -359,7 +363,8 @@ bool GrainHost::Replace(Activation& activation, ActivationEnd& end, bool abandon
     if (activation.MayServe()) DropEpochsOfTells(next.messages);
     for (Envelope* envelope : next.messages) router->RouteGrain(id, RemoteMessage(envelope));
   }
-  // This comes last, because it lets the next activation begin with the messages that wait.
+  // These come last, because they let the next activation begin with the messages that wait.
+  for (auto& done : ended.waiting) done(of_the_grain ? AsActivationOutcome(end.why) : end.why);
   if (router && end.was_active) router->OnDeactivated(id, activation.epoch());
   return true;
 }

@@ -23,7 +23,7 @@ inline constexpr int kCallRedirectsMax = 3;
 inline constexpr Duration kTellPatience = std::chrono::seconds(30);
 
 // Time for which the next activation of a grain waits for a receiver of its former tells that does not become
-// active. It waits one lease for the others.
+// active. They then wait in its mailbox. It waits one lease for a slow node or network.
 inline constexpr Duration kSenderFlushTimeout = std::chrono::seconds(2);
 
 // Pairs of a grain and the receiver of its tells that a node remembers for that, at least.

@@ -88,6 +88,8 @@ class DirectoryPort {
   // Reports that a grain has become active here, or is about to be deactivated so that it can move.
   virtual void OnHosted(const GrainId& /*id*/) {}
   virtual void OnMoving(const GrainId& /*id*/) {}
+  // Reports that an activation has failed to start, before the owner learns of it.
+  virtual void OnNotHosted(const GrainId& /*id*/, const Epoch& /*epoch*/) {}
   // Deactivates a grain only for the sake of balance, so that it may wait for a moment without work.
   virtual void Rebalance(const GrainId& id, const Status& why) { Deactivate(id, why); }
 
