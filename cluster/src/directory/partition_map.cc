@@ -39,10 +39,12 @@ MemberState ServingState(const View& view) {
 }
 
 bool TakesGrains(const View& view, const Member& member, std::string_view kind) {
-  if (member.state == MemberState::kActive || member.state == ServingState(view)) return true;
-  return member.departs() && std::ranges::none_of(view.members, [kind](const Member& other) {
-           return other.state == MemberState::kActive && other.Hosts(kind);
-         });
+  if (member.state == MemberState::kActive) return true;
+  const MemberState serving = ServingState(view);
+  if (!member.departs()) return member.state == serving;
+  return std::ranges::none_of(view.members, [&](const Member& other) {
+    return other.state == serving && !other.departs() && other.Hosts(kind);
+  });
 }
 
 }  // namespace internal

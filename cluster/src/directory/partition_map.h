@@ -40,7 +40,7 @@ bool MayHost(const Member& member);
 MemberState ServingState(const View& view);
 
 // Returns true if `member` gets new activations of a kind that it hosts. The last hosts of a kind do so
-// while they leave, so that their grains and actors can finish their work.
+// while they leave, so that their grains and actors can finish their work. A drained member does so if none is active.
 bool TakesGrains(const View& view, const Member& member, std::string_view kind);
 
 // Returns the score of a member for a partition. The member with the highest score owns it.

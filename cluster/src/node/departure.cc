@@ -8,10 +8,16 @@
 namespace quern::cluster::internal {
 namespace {
 
+// Drained members take the grains once no member is active.
 HostRanks::Rank RankAmongHosts(const View& view, const Member& self, std::string_view kind) {
+  const bool any_stays_active = std::ranges::any_of(view.members, [&](const Member& other) {
+    return &other != &self && other.state == MemberState::kActive;
+  });
+  const MemberState serving = any_stays_active ? MemberState::kActive : MemberState::kLeaving;
   HostRanks::Rank rank = HostRanks::Rank::kLast;
   for (const Member& other : view.members) {
-    if (&other == &self || other.state != MemberState::kActive || !other.Hosts(kind)) continue;
+    if (&other == &self || other.state != serving || other.departs() || !other.Hosts(kind))
+      continue;
     if (other.incarnation < self.incarnation) return HostRanks::Rank::kYounger;
     rank = HostRanks::Rank::kOldest;
   }

@@ -31,7 +31,7 @@ struct NodeContext;
 
 namespace quern::cluster::internal {
 
-// The position of a node among the active hosts of its kinds.
+// The position of a node among the hosts that would take the grains of its kinds.
 struct HostRanks {
   enum class Rank : uint8_t { kYounger, kOldest, kLast };
 
