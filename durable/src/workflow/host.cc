@@ -344,10 +344,10 @@ void Host::Impl::Answer() {
 
 void Host::Impl::AwaitOpenSteps() {
   System& system = own_->system();
-  const Time until =
-      TimeAfter(system.clock().Now(), system.Service<internal::StopOfSteps>().patience);
+  const auto& stop = system.Service<internal::StopOfSteps>();
+  const Time until = TimeAfter(system.clock().Now(), stop.patience);
   support::Backoff backoff(std::chrono::milliseconds(2), std::chrono::milliseconds(100));
-  while (!replay_->open_steps().Close() && !replay_->is_over() && !IsClosing() &&
+  while (!replay_->open_steps().Close() && !replay_->is_over() && !stop.has_waited &&
          !internal::IsStopping(system) && internal::CallerMayServe() &&
          system.clock().Now() < until && SleepFor(backoff.Next()).ok()) {
   }

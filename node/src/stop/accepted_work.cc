@@ -92,6 +92,7 @@ void AcceptedWork::Finish(Duration budget) {
   if (steps.has_steps) Settle(deadline - std::min(options_.handler_timeout, budget / 2));
   steps.has_begun = true;
   Settle(deadline);
+  steps.has_waited = true;
   AwaitOutboxes(std::min(deadline, options_.clock.Now() + kStopOutboxWaitMax));
   NoteLeft(Place::kActor);
   left_in_topics_ = LeftInTopics();

@@ -57,6 +57,7 @@ struct StopOfSteps final : SystemService {
 
   std::atomic<bool> has_steps{false};  // a workflow has run here
   std::atomic<bool> has_begun{false};
+  std::atomic<bool> has_waited{false};  // the open steps have had their time
   // A workflow that has to move waits this long for its open steps.
   std::atomic<Duration> patience{std::chrono::seconds(5)};
 };
