@@ -86,6 +86,15 @@ INSTANTIATE_TEST_SUITE_P(
               "world seed=127 seconds=88 datacenters=2 nodes=1 stream relay tells=1 callers=3 "
               "stream remote_actor callers=3 period_ms=8000 "
               "event isolate_datacenter at_ms=14061 for_ms=12000"},
+        Found{"TellsOfAGrainThatMovesOutlastASlowActivation",
+              "world seed=482 seconds=18 stream relay tells=1 period_ms=4800 idle_ms=1000 "
+              "start_ms=6000 event deploy"},
+        Found{"ASubscriptionMovesToADrainedNodeWithItsMessages",
+              "world seed=342 seconds=16 stream topic callers=2 period_ms=2000 placement=4 "
+              "event drain_node at_ms=11911 event scale_in at_ms=12637 node=1"},
+        Found{"AStopAwaitsTheStepOfAWorkflowThatMovesAlready",
+              "world seed=624 seconds=2 nodes=1 stream workflow work_ms=3000 "
+              "event drain_node event deploy"},
         Found{"AWorkflowThatStartsDuringAStopRuns",
               "world seed=46 seconds=3 database=1 stream workflow callers=2 period_ms=2000 "
               "start_ms=1500 event deploy amount=1"}),

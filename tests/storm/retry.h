@@ -15,11 +15,10 @@ inline constexpr auto kCallPause = std::chrono::milliseconds(100);
 
 // Repeats a call while `may_repeat` accepts its error. Suspends.
 template <typename Call, typename MayRepeat>
-Status RetryIf(Piece& piece, const Call& call, const MayRepeat& may_repeat,
-               Duration further_pause = {}) {
+Status RetryIf(Piece& piece, const Call& call, const MayRepeat& may_repeat) {
   Status result = call();
   for (int tried = 1; tried < kCallTries && piece.role != Role::kFlood; ++tried) {
-    if (!may_repeat(result) || !SleepFor(tried * kCallPause + further_pause).ok()) break;
+    if (!may_repeat(result) || !SleepFor(tried * kCallPause).ok()) break;
     piece.was_in_doubt |= absl::IsDeadlineExceeded(result) || absl::IsAborted(result);
     result = call();
   }
@@ -40,12 +39,18 @@ Status RetryRefused(Piece& piece, const Stream& stream, const Call& call) {
   const auto is_refusal = [](const Status& error) {
     return absl::IsUnavailable(error) || absl::IsNotFound(error);
   };
-  // An actor that passivates keeps its name until it has finished its work and its OnStop().
-  const bool passivates = stream.idle_ms != 0 || stream.deactivate_every != 0;
+  if (stream.idle_ms == 0 && stream.deactivate_every == 0) return RetryIf(piece, call, is_refusal);
+  // An actor that passivates keeps its name until it has finished its work and its OnStop(). Long pauses
+  // could miss each short life that other callers give it.
+  constexpr Millis kPause = 50;
   const Millis ending =
-      passivates ? stream.start_ms + stream.stop_ms + stream.callers * stream.burst * stream.work_ms
-                 : 0;
-  return RetryIf(piece, call, is_refusal, std::chrono::milliseconds(ending) / 2);
+      stream.start_ms + stream.stop_ms + Millis{stream.callers} * stream.burst * stream.work_ms;
+  Status result = call();
+  for (Millis left = 600 + ending * 3 / 2; left > 0 && piece.role != Role::kFlood; left -= kPause) {
+    if (!is_refusal(result) || !SleepFor(std::chrono::milliseconds(kPause)).ok()) break;
+    result = call();
+  }
+  return result;
 }
 
 }  // namespace quern::storm
