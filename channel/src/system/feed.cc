@@ -460,7 +460,7 @@ StatusOr<Feed> Feed::Start(std::unique_ptr<channel::Courier> courier,
   gate.CloseWithTheSystem();
   const channel::ReceiveEnd* const end = courier->handle().end();
   if (redelivery != nullptr ||
-      (end != nullptr && end->options.delivery == DeliveryMode::kDurable)) {
+      (end != nullptr && end->options.delivery != DeliveryMode::kAtMostOnce)) {
     internal::KeepRunning(*target);
   }
   auto state = std::make_shared<channel::FeedState>();

@@ -19,7 +19,7 @@ class Cell;
 // actors that nothing would replace.
 void KeepRunning(const SystemOptions& system, SpawnOptions* options);
 
-// Lifts the default limit of restarts for an actor of this process that works off stored messages, and
+// Lifts the default limit of restarts for an actor of this process that works off reliable messages, and
 // shortens its backoff, so that a few bad messages do not delay all others. Ignores other cells.
 void KeepRunning(Cell& worker);
 
