@@ -81,7 +81,8 @@ GrainHost::GrainHost(GrainServices& services)
       ended_(kEndedEpochsMax),
       local_epochs_(static_cast<uint64_t>(services.clock().WallNow().time_since_epoch().count())),
       stop_(services, live_, [this] { return Living(); }),
-      leaving_waits_(services.clock()) {}
+      leaving_waits_(services.clock()),
+      clock_steps_(services.clock()) {}
 
 Status GrainHost::Host(const GrainType& type, GrainOptions options) {
   auto kind = std::make_unique<GrainKind>();

@@ -16,6 +16,7 @@
 
 #include "grain/activation.h"
 #include "grain/activation_table.h"
+#include "grain/clock_steps.h"
 #include "grain/grain_stop.h"
 #include "grain/hazard_pointers.h"
 #include "grain/kept_guards.h"
@@ -55,6 +56,7 @@ class GrainHost final : private ActivationOwner {
   LeavingWaits& leaving_waits() { return leaving_waits_; }
   MassEndState& mass_ends() { return mass_ends_; }
   MemoryBound& memory() { return memory_; }
+  ClockSteps& clock_steps() { return clock_steps_; }
   KeptGuards& kept_guards() { return kept_guards_; }
   StarvationGate& starvation() { return starvation_; }
   LastSaves& last_saves() { return last_saves_; }
@@ -151,6 +153,7 @@ class GrainHost final : private ActivationOwner {
   LastSaves last_saves_;
   StarvationGate starvation_{services_};
   KeptGuards kept_guards_;
+  ClockSteps clock_steps_;
   MemoryBound memory_{{services_, table_, pools_, live_, ended_}};
 };
 

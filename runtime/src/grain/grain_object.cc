@@ -294,6 +294,10 @@ MailboxCell& GrainObject::cell() const { return activation_; }
 const GrainOptions& GrainObject::options() const { return activation_.kind().options; }
 WallTime GrainObject::WallNow() const { return activation_.services().clock().WallNow(); }
 
+WallTime GrainObject::ExpiryNow() const {
+  return activation_.services().grain_host().clock_steps().WallNowWithout(options().keep_replies);
+}
+
 KindRegistration& GrainObject::registration() const {
   return activation_.kind().RegistrationAt(activation_.epoch());
 }

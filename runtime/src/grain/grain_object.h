@@ -64,6 +64,7 @@ class GrainObject final : public RecordHost {
   MailboxCell& cell() const override;
   const GrainOptions& options() const override;
   WallTime WallNow() const override;
+  WallTime ExpiryNow() const override;
   std::span<const std::byte> object_bytes() const override {
     return {static_cast<const std::byte*>(instance_.self), instance_.bytes};
   }

@@ -26,12 +26,14 @@ class CopiedAsk;
 class NestedCalls;
 struct Turn;
 
+[[gnu::noinline]] inline bool HasKeyHeader(const Headers& headers) {
+  return !(headers.Find(kIdempotencyKeyHeader).empty() && headers.Find(kDerivedKeyHeader).empty() &&
+           headers.Find(kStepKeyHeader).empty());
+}
+
 inline bool HasIdempotencyKey(const Envelope& envelope) {
   const EnvelopeExtra* const extra = FindExtra(envelope);
-  return extra != nullptr && !extra->headers.empty() &&
-         !(extra->headers.Find(kIdempotencyKeyHeader).empty() &&
-           extra->headers.Find(kDerivedKeyHeader).empty() &&
-           extra->headers.Find(kStepKeyHeader).empty());
+  return extra != nullptr && !extra->headers.empty() && HasKeyHeader(extra->headers);
 }
 
 class KeyedCall {

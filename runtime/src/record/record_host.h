@@ -23,6 +23,8 @@ class RecordHost {
   virtual MailboxCell& cell() const = 0;
   virtual const GrainOptions& options() const = 0;
   virtual WallTime WallNow() const = 0;
+  // Returns the time by which replies expire. It follows a forward step of the clock only after keep_replies.
+  virtual WallTime ExpiryNow() const = 0;
   // Returns the memory of the grain's object, and the place of its GrainBase there.
   virtual std::span<const std::byte> object_bytes() const = 0;
   virtual const GrainBase* grain() const = 0;

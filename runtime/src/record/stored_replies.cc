@@ -100,7 +100,7 @@ StatusOr<PartChange> StoredReplies::Collect(bool /*clears*/) {
 }
 
 RecordPart::OnStored StoredReplies::BeforeWrite() {
-  const WallTime now = record().host()->WallNow();
+  const WallTime now = record().host()->ExpiryNow();
   Expire(now);
   const bool moves = text_.size() + derived_.size() > kRepliesInRecordBytesMax && keeps_rows();
   RecordImage& image = record().image();
@@ -150,8 +150,8 @@ std::optional<WallTime> StoredReplies::DueIn(const RecordContent& content, Durat
 
 // A write removes at most kRowsPerSweep rows.
 Status StoredReplies::RemoveExpired() {
-  const WallTime now = record().host()->WallNow();
-  while (due_.has_value() && *due_ <= now && now <= record().host()->WallNow()) {
+  const WallTime now = record().host()->ExpiryNow();
+  while (due_.has_value() && *due_ <= now && now <= record().host()->ExpiryNow()) {
     if (Status written = Commit({[this] { record().image().Scrub(); }}); !written.ok())
       return written;
   }
@@ -313,7 +313,7 @@ StatusOr<std::optional<StoredReply>> StoredReplies::FindInRows(const std::string
 
 StatusOr<std::optional<StoredReply>> StoredReplies::FindOrBegin(const Envelope* envelope,
                                                                 const KeyedRequest& request) {
-  const WallTime now = record().host()->WallNow();
+  const WallTime now = record().host()->ExpiryNow();
   Expire(now);
   if (std::optional<StoredReply> stored = FindInText(request, now)) return stored;
   running_.push_back({envelope, request});  // a duplicate waits for it during the read
