@@ -121,19 +121,23 @@ void LocationCache::Erase(const GrainId& id, const Epoch& epoch) {
 }
 
 void LocationCache::EraseProcess(const remoting::ProcessId& process) {
-  Sift(process, [](Entry&) { return false; });
+  Sift([&](Entry& entry) { return entry.location.peer.process_id != process; });
 }
 
 void LocationCache::RetireProcess(const remoting::ProcessId& process) {
-  Sift(process, [](Entry& entry) { return entry.Retire(); });
+  Sift([&](Entry& entry) { return entry.location.peer.process_id != process || entry.Retire(); });
 }
 
-void LocationCache::Sift(const remoting::ProcessId& process, bool (*stays)(Entry&)) {
+void LocationCache::RetireTerm(uint64_t term) {
+  Sift([&](Entry& entry) { return entry.location.epoch.home_term != term || entry.Retire(); });
+}
+
+void LocationCache::Sift(absl::FunctionRef<bool(Entry&)> stays) {
   for (Shard& shard : shards_) {
     absl::MutexLock lock(&shard.mutex);
     for (auto it = shard.order.begin(); it != shard.order.end();) {
       const auto next = std::next(it);
-      if (it->location.peer.process_id == process && !stays(*it)) {
+      if (!stays(*it)) {
         shard.by_id.erase(it->id);
         shard.order.erase(it);
       }

@@ -136,7 +136,8 @@ void ForeignPeers::OnProbed(const remoting::ProcessId& process, Time began, bool
   if (answered) return peer.silent_since.reset();
   if (!peer.silent_since) peer.silent_since = began;
   const Duration silence = SilenceOf(peer);
-  if (silence < kLostAfter || Lives(peer.datacenter)) return;
+  const bool has_ended = !peer.connected && context_.options.extension->IsInactive(peer.datacenter);
+  if (!has_ended && (silence < kLostAfter || Lives(peer.datacenter))) return;
   if (silence >= kForgottenAfter && !peer.connected) watchers_.ForgetProcess(process);
   watches_.ForgetProcess(process);
 }

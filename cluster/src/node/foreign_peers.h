@@ -2,10 +2,11 @@
 // this cluster has them, so while there is such a watch, a gateway of their datacenter is asked each
 // second whether its view has changed. The watches of a node end when:
 //
-//   - that view lacks the node, or
+//   - that view lacks the node,
+//   - its datacenter is inactive, and the node has neither a connection nor an answer, or
 //   - its datacenter is lost, and the node itself has not answered for some time.
 //
-// The two sides may differ about the second. So a watcher repeats its orders on each new connection.
+// The two sides may differ about the last. So a watcher repeats its orders on each new connection.
 //
 // Executor only, which must be stopped before this object is destroyed.
 

@@ -270,6 +270,7 @@ void GrainCaller::OnRemoved(const remoting::ProcessId& process) {
 void GrainCaller::OnGrainsGone(const remoting::ProcessId& process) {
   impl_->locations().RetireProcess(process);
 }
+void GrainCaller::OnTermEnded(uint64_t term) { impl_->locations().RetireTerm(term); }
 std::function<bool()> GrainCaller::EarlierCallsHaveEnded() {
   return impl_->shards().EarlierCallsHaveEnded();
 }

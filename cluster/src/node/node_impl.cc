@@ -322,6 +322,11 @@ void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
     for (const Member& member : previous->members) {
       if (view->Find(member.process_id) == nullptr) Remove(member);
     }
+  } else {
+    for (const remoting::ProcessId& process : former_members_.All()) {
+      if (view->Find(process) == nullptr)
+        network.ClosePeer(process, remoting::CloseReason::kRemoved);
+    }
   }
   for (const Member& member : view->members) {
     if (member.process_id == context_.process_id) continue;
@@ -345,6 +350,7 @@ void NodeImpl::OnView(const ViewPtr& view, bool continuous) {
 void NodeImpl::Remove(const Member& member) {
   options_.logger->Log(LogLevel::kInfo, "member removed from the view",
                        {{"member", member.node_id}, {"incarnation", member.incarnation}});
+  former_members_.Add(member.process_id);
   caller_->OnRemoved(member.process_id);
   actors_->ForgetProcess(member.process_id);
   receiver_->lost_routes().SetLingering(member.process_id, true);
@@ -355,6 +361,13 @@ void NodeImpl::Remove(const Member& member) {
     receiver_->lost_routes().SetLingering(member.process_id, false);
   };
   member.departs() ? (void)executor().PostAfter(kGoodbye, close) : close();
+}
+
+void NodeImpl::ForgetTerm(uint64_t term, bool was_held_here) {
+  caller_->OnTermEnded(term);
+  if (!was_held_here || context_.network == nullptr) return;
+  for (const remoting::PeerAddress& peer : context_.outsiders)
+    context_.network->SendSystem(peer, Pack(v1::GrainsGone()));
 }
 
 void NodeImpl::OnServingUntil(Time until) {

@@ -13,6 +13,7 @@
 #include "node/client_rules.h"
 #include "node/cluster_report.h"
 #include "node/fitness_monitor.h"
+#include "node/former_members.h"
 #include "node/graceful_leave.h"
 #include "node/inbound_messages.h"
 #include "node/kinds_of_others.h"
@@ -116,6 +117,7 @@ class NodeImpl : public Node,
   void ForgetLocations(const remoting::ProcessId& process) override {
     caller_->OnGrainsGone(process);
   }
+  void ForgetTerm(uint64_t term, bool was_held_here) override;
   bool HasLease() const override { return !context_.fence.IsUp(); }
   void SetUnfit(bool unfit) override {
     if (fitness_) fitness_->SetLacksGlobalPlane(unfit);
@@ -201,6 +203,7 @@ class NodeImpl : public Node,
 
   System& system_;
   ClusterReport& report_ = system_.Service<ClusterReport>();
+  FormerMembers& former_members_ = system_.Service<FormerMembers>();
   std::optional<NetworkSeat> seat_;
   NodeContext context_;
   const NodeOptions& options_ = context_.options;

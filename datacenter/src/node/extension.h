@@ -117,6 +117,12 @@ class Extension final : public cluster::NodeExtension {
     }
     return living;
   }
+  bool IsInactive(const std::string& datacenter) override {
+    if (closed_ || registry_ == nullptr) return false;
+    return std::ranges::any_of(registry_->All(), [&](const DatacenterInfo& info) {
+      return info.id == datacenter && info.state == DatacenterState::kInactive;
+    });
+  }
   StatusOr<SpawnPlace> PlaceSpawn(const ActorSpawn& spawn, bool hosted_here) override {
     if (closed_ || locator_ == nullptr) {
       return absl::UnavailableError("this node is starting or stopping");

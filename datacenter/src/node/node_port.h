@@ -33,17 +33,21 @@ class NodePort final : public HomePort {
   void ReportHomes(HomeContext& context, cluster::NodeInterior& node) {
     node_ = &node;
     cluster::HomeObserver& observer = node.home_observer();
-    context.table.Observe([&context, &observer](const HomeInfo* before, const HomeInfo& now) {
-      const bool is_new = before == nullptr || before->term != now.term;
-      if (is_new && before != nullptr) observer.OnHomeGone(before->term);
-      if (now.holder != context.datacenter) return;
-      if (is_new) {
-        context.options.store_region.empty()
-            ? observer.OnHomeArrived(now.name, now.term, context.global)
-            : observer.OnRegionalHomeArrived(now.name, now.term);
-      }
-      if (now.moving) observer.OnHomeMoving(now.term);
-    });
+    context.table.Observe(
+        [&context, &node, &observer](const HomeInfo* before, const HomeInfo& now) {
+          const bool is_new = before == nullptr || before->term != now.term;
+          if (is_new && before != nullptr) {
+            observer.OnHomeGone(before->term);
+            node.ForgetTerm(before->term, before->holder == context.datacenter);
+          }
+          if (now.holder != context.datacenter) return;
+          if (is_new) {
+            context.options.store_region.empty()
+                ? observer.OnHomeArrived(now.name, now.term, context.global)
+                : observer.OnRegionalHomeArrived(now.name, now.term);
+          }
+          if (now.moving) observer.OnHomeMoving(now.term);
+        });
   }
 
   void Send(const remoting::PeerAddress& member, remoting::SystemBody body) override {

@@ -166,6 +166,8 @@ class GrainCaller {
   // messages, so later ones wait for a flush. Thread-safe.
   void OnRemoved(const remoting::ProcessId& process);
   void OnGrainsGone(const remoting::ProcessId& process);
+  // Likewise for the grains of a term that has ended. Thread-safe.
+  void OnTermEnded(uint64_t term);
 
   // Returns a function that tells whether every call in progress now has ended. Thread-safe.
   std::function<bool()> EarlierCallsHaveEnded();

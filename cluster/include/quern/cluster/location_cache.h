@@ -27,6 +27,7 @@
 #include <unordered_map>
 
 #include <absl/base/thread_annotations.h>
+#include <absl/functional/function_ref.h>
 #include <absl/synchronization/mutex.h>
 
 #include "quern/cluster/limits.h"
@@ -82,6 +83,8 @@ class LocationCache {
   void EraseProcess(const remoting::ProcessId& process);
   // Applies Erase() to all its entries. Thread-safe.
   void RetireProcess(const remoting::ProcessId& process);
+  // Likewise for the entries of one term of a home.
+  void RetireTerm(uint64_t term);
 
   // Advances the age of one of kLocationShards, and removes its entries that were not used during more than
   // kAgeMax such calls. A small shard keeps them. Returns how many it has removed. Thread-safe.
@@ -117,8 +120,8 @@ class LocationCache {
   static size_t PlaceOf(const GrainId& id);
   Shard& ShardOf(const GrainId& id) { return shards_[PlaceOf(id)]; }
   void Put(Entry entry);
-  // Removes the entries of a process for which `stays` returns false.
-  void Sift(const remoting::ProcessId& process, bool (*stays)(Entry&));
+  // Removes the entries for which `stays` returns false.
+  void Sift(absl::FunctionRef<bool(Entry&)> stays);
 
   const size_t shard_capacity_;
   std::array<Shard, kLocationShards> shards_;

@@ -54,6 +54,9 @@ class NodeInterior {
 
   // Makes the next calls locate the grains again that are known to be in this process.
   virtual void ForgetLocations(const remoting::ProcessId& process) = 0;
+  // Likewise for the grains of a term that has ended, because a tell to their old location may be refused. If this
+  // datacenter has held that term, the node's clients are notified, too.
+  virtual void ForgetTerm(uint64_t term, bool was_held_here) = 0;
 
   // Returns true while the lease of the node is valid.
   virtual bool HasLease() const = 0;
@@ -128,6 +131,8 @@ class NodeExtension : public Locator {
 
   // Returns the other datacenters that are neither lost nor inactive.
   virtual std::vector<std::string> LivingDatacenters() = 0;
+  // Returns true if the last node of that datacenter has left it.
+  virtual bool IsInactive(const std::string& /*datacenter*/) { return false; }
 
   // Returns the datacenter for a client's spawn, which names or describes one. `hosted_here` says
   // whether the own one hosts the kind. Fails like a spawn of this node.
