@@ -175,6 +175,16 @@ bool Weather::IsLong(const Piece& piece) const {
          });
 }
 
+Millis Weather::DelayedBy(const Trouble& trouble, Millis deadline) const {
+  const Millis move = MoveTime(world_, stream_);
+  // The homes move there and back.
+  if (trouble.event.kind == EventKind::kDrainDatacenter) return deadline + 2 * move;
+  // Each activation may be ended before it has begun to serve.
+  const bool outruns = trouble.event.kind == EventKind::kPassivate &&
+                       Turnover(world_, stream_) >= kScalingPeriod / 4;
+  return (outruns ? std::max(deadline, trouble.until) : deadline) + move;
+}
+
 Exposure Weather::ExposureOf(const Piece& piece) const {
   const Millis usual = UsualTime(world_, stream_);
   Exposure exposure{.deadline = *piece.sent + usual, .may_fail = piece.role != Role::kRegular};
@@ -190,7 +200,7 @@ Exposure Weather::ExposureOf(const Piece& piece) const {
     if (*piece.sent > over + margin) {
       exposure.is_after_trouble |= effect == Effect::kBlock && Touches(*trouble, piece);
     } else if (effect == Effect::kDelay) {
-      exposure.deadline += MoveTime(world_, stream_);
+      exposure.deadline = DelayedBy(*trouble, exposure.deadline);
     } else if (Touches(*trouble, piece)) {
       exposure.may_fail = true;
       exposure.deadline = std::max(exposure.deadline, over + usual);

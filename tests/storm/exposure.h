@@ -48,6 +48,7 @@ class Weather {
   bool HasSteadyRoute(const Trouble& fault, const Piece& piece) const;
   bool MayLose(const Trouble& fault, const Piece& piece) const;
   bool IsLong(const Piece& piece) const;
+  Millis DelayedBy(const Trouble& trouble, Millis deadline) const;
   void AddStop(const Trouble& stop, const Piece& piece, Exposure& exposure) const;
 
   const Ledger& ledger_;

@@ -95,6 +95,24 @@ INSTANTIATE_TEST_SUITE_P(
         Found{"AStopAwaitsTheStepOfAWorkflowThatMovesAlready",
               "world seed=624 seconds=2 nodes=1 stream workflow work_ms=3000 "
               "event drain_node event deploy"},
+        Found{"NoCallTakesALocationFromBeforeAFailover",
+              "world seed=980 seconds=56 datacenters=2 lease_s=6 stream topic period_ms=4000 "
+              "stream named_actor variant=1 period_ms=16000 event isolate_datacenter "
+              "event scale_out"},
+        Found{"ARouterSkipsTheActorsOfADatacenterThatHasStopped",
+              "world seed=1046 seconds=11 datacenters=2 nodes=1 stream remote_router "
+              "period_ms=4000 event drain_datacenter for_ms=4000 amount=1"},
+        Found{"ANodeThatJoinsAgainRefusesTellsToFormerMembers",
+              "world seed=1115 seconds=52 lease_s=6 stream remote_actor tells=1 callers=3 "
+              "period_ms=48000 event crash at_ms=7501 event isolate at_ms=8396 for_ms=12000"},
+        Found{"AReceiverThatOftenThrowsDoesNotHoldUpItsChannel",
+              "world seed=1012 seconds=36 nodes=3 stream channel timeout_ms=2000 "
+              "event throw stream=channel for_ms=25000 amount=2000 "
+              "event slow stream=channel amount=15000"},
+        Found{"AReplyOutlastsTheCorrectionOfAClock",
+              "world seed=1350 seconds=6 nodes=1 stream keyed keys=16 "
+              "event hang stream=keyed for_ms=40000 "
+              "event all_clocks_jump at_ms=3231 for_ms=4000 amount=-172800"},
         Found{"AWorkflowThatStartsDuringAStopRuns",
               "world seed=46 seconds=3 database=1 stream workflow callers=2 period_ms=2000 "
               "start_ms=1500 event deploy amount=1"}),

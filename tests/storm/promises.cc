@@ -12,11 +12,6 @@ Millis Hop(const World& world) {
   return world.datacenters == 0 ? 5 : std::max<Millis>(world.round_trip_ms, kGlobalRoundTrip);
 }
 
-// Returns the time of one deactivation and the next activation.
-Millis Turnover(const World& world, const Stream& stream) {
-  return stream.start_ms + stream.stop_ms + 8 * Hop(world);
-}
-
 bool HasValidScope(const World& world, const Stream& stream) {
   using enum Feature;
   if (world.datacenters == 0) return stream.scope == kClaimed;
@@ -107,6 +102,10 @@ int Lanes(const Stream& stream) {
   const bool is_pool =
       IsOneOf(stream.feature, {Feature::kRouter, Feature::kWorkPool, Feature::kStateless});
   return is_pool && !is_hashed ? kPoolSize : 1;
+}
+
+Millis Turnover(const World& world, const Stream& stream) {
+  return stream.start_ms + stream.stop_ms + 8 * Hop(world);
 }
 
 Millis ServiceTime(const World& world, const Stream& stream) {

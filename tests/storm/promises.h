@@ -43,6 +43,11 @@ int StoredCopies(const Stream& stream);
 // Returns how many pieces of one key can be worked on at a time.
 int Lanes(const Stream& stream);
 
+// A pool that scales shrinks and grows once in this time, and grains that passivate end twice.
+inline constexpr Millis kScalingPeriod = 700;
+
+// Returns the time of one deactivation and the next activation.
+Millis Turnover(const World& world, const Stream& stream);
 // Returns for how long a piece occupies its receiver, at most.
 Millis ServiceTime(const World& world, const Stream& stream);
 // Returns the share of its time for which a receiver is busy, if it gets all pieces.

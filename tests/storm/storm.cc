@@ -11,7 +11,6 @@ namespace {
 
 constexpr Millis kJoinTime = 30'000;     // for which a deploy waits for a new node
 constexpr Millis kRebalanceTime = 4000;  // in which grains move to a node that has joined
-constexpr Millis kScalingPeriod = 700;
 constexpr Millis kOvertimeMax = 600'000;
 constexpr Millis kOvertimeStep = 2000;
 constexpr cluster::EmbeddedFaultShares kStoreFaultShares = {0.1, 0.1, 0.1, 0.05};
