@@ -80,6 +80,7 @@ void Outbox::ShareBudget(bool exactly) {
     for (size_t i = 0; i < lanes; ++i) {
       entry->lanes.push_back({Admission(options_, unhandled_bytes_), MessageQueue(*buffers_)});
     }
+    entry->closed = refused_.contains(peer.process_id);
     found = peers_.emplace(peer, std::move(entry)).first;
   }
   return last_found_ = found->second.get();
@@ -369,6 +370,11 @@ std::vector<PeerAddress> Outbox::TakeMissed() {
 void Outbox::SetClosed(Entry* entry) {
   const ShortLock::Holder lock(lock_);
   entry->closed = true;
+}
+
+void Outbox::SetRefused(const ProcessId& process, bool is_refused) {
+  const ShortLock::Holder lock(lock_);
+  is_refused ? (void)refused_.insert(process) : (void)refused_.erase(process);
 }
 
 bool Outbox::SetDialError(Entry* entry, const std::string& error) {

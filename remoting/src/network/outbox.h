@@ -19,6 +19,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -177,6 +178,8 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   // Returns the peers for which a tell was refused because of that since the last call.
   std::vector<PeerAddress> TakeMissed();
   void SetClosed(Entry* entry);
+  // Makes the entries of that process closed from their beginning, or ends that.
+  void SetRefused(const ProcessId& process, bool is_refused);
   // Records why the last dial has failed. Returns true if the one before had another reason.
   bool SetDialError(Entry* entry, const std::string& error);
 
@@ -211,6 +214,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   bool woken_ = false;   // a wake-up is on its way
   bool batching_ = false;
   absl::flat_hash_map<PeerAddress, std::unique_ptr<Entry>, PeerAddressHash> peers_;
+  std::set<ProcessId> refused_ ABSL_GUARDED_BY(lock_);
   absl::flat_hash_set<ProcessId> connected_;
   std::vector<Entry*> missed_;  // never those of clients, which Remove() frees
   Entry* last_found_ = nullptr;

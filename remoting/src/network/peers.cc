@@ -189,9 +189,16 @@ std::vector<PeerQueue*> Peers::Leave(Channel& channel) {
 }
 
 std::vector<PeerQueue*> Peers::Refuse(const ProcessId& process) {
+  // Otherwise the first tell to a process without a queue would be accepted, and then lost.
+  const auto set_refused = [this](const ProcessId& one, bool is_refused) {
+    env_.outbox->SetRefused(one, is_refused);
+    for (const NetworkContext* lent : env_.lent) lent->outbox->SetRefused(one, is_refused);
+  };
   if (refused_.insert(process).second) {
     refused_order_.push_back(process);
+    set_refused(process, true);
     if (refused_order_.size() > limits::kClosedProcessesMax) {
+      set_refused(refused_order_.front(), false);
       refused_.erase(refused_order_.front());
       refused_order_.pop_front();
     }
