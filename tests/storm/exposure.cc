@@ -165,7 +165,8 @@ void Weather::AddStop(const Trouble& stop, const Piece& piece, Exposure& exposur
 // Returns true if its handler may wait for longer than a stop or the drain of a datacenter does.
 bool Weather::IsLong(const Piece& piece) const {
   const Millis patience = std::min<Millis>(kStopPatience, Millis{world_.lease_s} * 1000 / 4);
-  return stream_.start_ms > patience || std::ranges::any_of(spells_, [&](const Spell& spell) {
+  return std::max(stream_.start_ms, stream_.work_ms) > patience ||
+         std::ranges::any_of(spells_, [&](const Spell& spell) {
            const Event& event = spell.trouble->event;
            const Millis takes = event.kind == EventKind::kSlow   ? event.amount
                                 : event.kind == EventKind::kHang ? event.for_ms

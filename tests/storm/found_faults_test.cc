@@ -113,6 +113,10 @@ INSTANTIATE_TEST_SUITE_P(
               "world seed=1350 seconds=6 nodes=1 stream keyed keys=16 "
               "event hang stream=keyed for_ms=40000 "
               "event all_clocks_jump at_ms=3231 for_ms=4000 amount=-172800"},
+        Found{"AHomeThatMovesServesTheAsksOfItsLastHandlers",
+              "world seed=1769 seconds=3 datacenters=2 nodes=1 stream keyed variant=1 callers=2 "
+              "keys=2 work_ms=100 idle_ms=100 stop_ms=200 eager=1 scope=1 "
+              "event drain_datacenter at_ms=2164"},
         Found{"AWorkflowThatStartsDuringAStopRuns",
               "world seed=46 seconds=3 database=1 stream workflow callers=2 period_ms=2000 "
               "start_ms=1500 event deploy amount=1"}),

@@ -51,18 +51,28 @@ bool CallerShards::HasWaiting(const GrainId& id) {
   return shard.waiting.contains(id);
 }
 
-// A message that comes back from a mailbox may be from any peer.
-bool CallerShards::HoldsFrom(const GrainId& id, const remoting::ProcessId& from) {
+bool CallerShards::Holds(const GrainId& id,
+                         absl::FunctionRef<bool(const GrainCallPtr&)> is_wanted) {
   Shard& shard = Of(id);
   absl::MutexLock lock(&shard.mutex);
   const auto waiting = shard.waiting.find(id);
   if (waiting == shard.waiting.end()) return false;
-  const auto is_held = [&from](const GrainCallPtr& call) {
-    return call->returned || call->from == from;
-  };
   return std::ranges::any_of(waiting->second.calls_by_rank(), [&](const auto& ranked) {
-    return std::ranges::any_of(ranked.second, is_held);
+    return std::ranges::any_of(ranked.second, is_wanted);
   });
+}
+
+bool CallerShards::HasAskFromTerm(const GrainId& id, uint64_t term) {
+  return Holds(id, [term](const GrainCallPtr& call) {
+    const RemoteMessage& message = call->message;
+    return message.expects_reply() && message.sender().epoch.home_term == term &&
+           !message.given_up();
+  });
+}
+
+// A message that comes back from a mailbox may be from any peer.
+bool CallerShards::HoldsFrom(const GrainId& id, const remoting::ProcessId& from) {
+  return Holds(id, [&](const GrainCallPtr& call) { return call->returned || call->from == from; });
 }
 
 bool CallerShards::HasWaitingTells(const GrainId& id) {

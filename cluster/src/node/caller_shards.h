@@ -14,6 +14,7 @@
 #include <vector>
 
 #include <absl/base/thread_annotations.h>
+#include <absl/functional/function_ref.h>
 #include <absl/synchronization/mutex.h>
 
 #include "node/recent_tells.h"
@@ -56,9 +57,10 @@ class CallerShards {
       remote_[hash % remote_.size()].store(is_remote ? hash : 0, std::memory_order_relaxed);
   }
 
-  // These four act as those of GrainCaller.
+  // These five act as those of GrainCaller.
   bool HoldsFrom(const GrainId& id, const remoting::ProcessId& from);
   bool HasWaiting(const GrainId& id);
+  bool HasAskFromTerm(const GrainId& id, uint64_t term);
   std::function<bool()> EarlierCallsHaveEnded();
   std::vector<quern::internal::UnfinishedWork> WaitingTells();
 
@@ -89,6 +91,8 @@ class CallerShards {
   void Stop();
 
  private:
+  bool Holds(const GrainId& id, absl::FunctionRef<bool(const GrainCallPtr&)> is_wanted);
+
   void AgeLater(Shard& shard) {
     later_([this, &shard] {
       absl::MutexLock lock(&shard.mutex);

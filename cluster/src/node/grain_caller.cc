@@ -253,6 +253,9 @@ void GrainCaller::FlushTellsOf(const GrainId& sender, const Epoch& epoch,
   impl_->lines().FlushTellsOf(sender, epoch, std::move(done));
 }
 bool GrainCaller::HasWaiting(const GrainId& id) { return impl_->shards().HasWaiting(id); }
+bool GrainCaller::HasAskFromTerm(const GrainId& id, uint64_t term) {
+  return impl_->shards().HasAskFromTerm(id, term);
+}
 std::vector<quern::internal::UnfinishedWork> GrainCaller::WaitingTells() {
   auto tells = impl_->shards().WaitingTells();
   tells.front().dropped += impl_->sender().dropped_tells();

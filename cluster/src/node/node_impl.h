@@ -118,6 +118,9 @@ class NodeImpl : public Node,
     caller_->OnGrainsGone(process);
   }
   void ForgetTerm(uint64_t term, bool was_held_here) override;
+  bool IsAskedFromTerm(const GrainId& id, uint64_t term) override {
+    return caller_->HasAskFromTerm(id, term);
+  }
   bool HasLease() const override { return !context_.fence.IsUp(); }
   void SetUnfit(bool unfit) override {
     if (fitness_) fitness_->SetLacksGlobalPlane(unfit);

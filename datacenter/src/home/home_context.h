@@ -44,10 +44,10 @@ class HomePort {
 
   // Asks the activations of a term on this node to end, and returns how many there are.
   virtual size_t EndGrains(uint64_t term, const Status& why) = 0;
-  // Acts as EndGrains(), but leaves out the shards of the home's schedules. Returns nothing if none
-  // of those runs here.
-  virtual std::optional<size_t> EndGrainsBeforeShards(uint64_t /*term*/, const Status& /*why*/) {
-    return std::nullopt;
+  // Acts as EndGrains(), but leaves out the shards of the home's schedules. After the first call it also spares the
+  // activations that have only just begun, because a last handler has asked for them.
+  virtual size_t EndGrainsBeforeShards(uint64_t term, const Status& why, bool /*is_first*/) {
+    return EndGrains(term, why);
   }
   // Cancels the asks and sleeps of their handlers.
   virtual void CancelGrains(uint64_t /*term*/) {}

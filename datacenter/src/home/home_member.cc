@@ -180,19 +180,18 @@ void HomeMember::Fence(uint64_t term) {
   context_.port.SetServingUntil(term, Time::min());
 }
 
-// The shards of schedules end after the grains of all members, which set reminders and wake-up entries
-// in their last handlers. The grains are counted again behind the fence, because an owner may have
-// placed one meanwhile.
+// Last handlers may ask other grains of the home, and set reminders and wake-up entries. So no member fences the
+// term or ends its shards before all have had no other grain. The grains are counted again behind the fence,
+// because an owner may have placed one meanwhile.
 void HomeMember::EndGrains(const HomeInfo& home, int looks) {
   const Status why = WithReason(
       absl::AbortedError("the home " + home.name + " moves to another datacenter"), Reason::kMoved);
-  const std::optional<size_t> others = sparing_.contains(home.term)
-                                           ? context_.port.EndGrainsBeforeShards(home.term, why)
-                                           : std::nullopt;
-  if (others.has_value() && *others == 0) {
-    quiet_.insert(home.term);
-    AskSoon();
-  } else if (!others.has_value() && context_.port.EndGrains(home.term, why) == 0) {
+  if (sparing_.contains(home.term)) {
+    if (context_.port.EndGrainsBeforeShards(home.term, why, /*is_first=*/looks == 0) == 0) {
+      quiet_.insert(home.term);
+      AskSoon();
+    }
+  } else if (context_.port.EndGrains(home.term, why) == 0) {
     Fence(home.term);
     if (context_.port.EndGrains(home.term, why) == 0) {
       ending_.erase(home.term);

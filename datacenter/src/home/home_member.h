@@ -29,6 +29,9 @@ class HomeMember {
   // Returns true if this node may start grains of the term now.
   bool Serves(uint64_t term) const;
 
+  // Returns true while the term of a moving home still starts the grains that its last handlers ask.
+  bool ServesLastHandlers(uint64_t term) const { return sparing_.contains(term); }
+
   // Returns the term under which this node may start the grains of a home now. Thread-safe.
   std::optional<uint64_t> TermOf(std::string_view home) const;
 
@@ -67,7 +70,7 @@ class HomeMember {
   std::map<uint64_t, Lease> leases_;         // by term; of homes that are held here and not moving
   std::set<uint64_t> ending_;                // terms whose grains have not all ended
   std::set<uint64_t> released_;              // terms of moving homes
-  std::set<uint64_t> sparing_;               // of those: the shards of their schedules still serve
+  std::set<uint64_t> sparing_;               // of those: some member may still run a handler
   std::set<uint64_t> quiet_;                 // of those: all other grains here have ended
   Time answered_at_ = context_.clock.Now();  // by a keeper
   std::unique_ptr<cluster::WatchHandle> watch_;  // of all leases, while no keeper answers

@@ -3,8 +3,9 @@
 #ifndef QUERN_DATACENTER_SRC_NODE_NODE_PORT_H_
 #define QUERN_DATACENTER_SRC_NODE_NODE_PORT_H_
 
+#include <map>
 #include <memory>
-#include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -77,20 +78,21 @@ class NodePort final : public HomePort {
     return count;
   }
 
-  std::optional<size_t> EndGrainsBeforeShards(uint64_t term, const Status& why) override {
-    if (!system_.Service<quern::internal::ScheduleHomesSlot>().enabled()) return std::nullopt;
+  size_t EndGrainsBeforeShards(uint64_t term, const Status& why, bool is_first) override {
     size_t count = 0;
-    bool has_shards = false;
+    const Activations active_before = std::exchange(active_at_last_look_[term], {});
+    active_at_last_look_.erase(term);
     for (const ActivationInfo& activation : system_.network_port().Activations()) {
       if (activation.epoch.home_term != term) continue;
-      if (activation.id.kind == quern::internal::kHomeShardKind) {
-        has_shards = true;
-      } else {
+      if (activation.id.kind == quern::internal::kHomeShardKind) continue;
+      ++count;
+      if (is_first || active_before.contains({activation.id, activation.epoch})) {
         system_.network_port().Deactivate(activation.id, why);
-        ++count;
+      } else if (activation.state == ActivationState::kActive) {
+        active_at_last_look_[term].emplace(activation.id, activation.epoch);
       }
     }
-    return has_shards ? std::optional(count) : std::nullopt;
+    return count;
   }
 
   void CancelGrains(uint64_t term) override {
@@ -114,6 +116,8 @@ class NodePort final : public HomePort {
   std::vector<DatacenterInfo> Datacenters() const override { return registry_.All(); }
 
  private:
+  using Activations = std::set<std::pair<GrainId, Epoch>>;
+
   bool IsSelf(const remoting::PeerAddress& member) const {
     return member.process_id == network_.identity().process_id;
   }
@@ -133,6 +137,7 @@ class NodePort final : public HomePort {
   const MessageTable& messages_;
   support::ScopedExecutor& executor_;
   cluster::NodeInterior* node_ = nullptr;
+  std::map<uint64_t, Activations> active_at_last_look_;  // by term
 };
 
 }  // namespace quern::datacenter

@@ -6,6 +6,7 @@
 
 #include "home/home_table.h"
 #include "quern/cluster/locate_request.h"
+#include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/schedule_homes.h"
 #include "quern/support/backoff.h"
@@ -92,6 +93,10 @@ void HomeLocator::OnHome(const SearchPtr& search, const GrainHome& place) {
     if (is_here && place.home->moving && search->id.kind == quern::internal::kHomeShardKind) {
       return AskIfActive(search);
     }
+    if (const uint64_t term = place.home->term;
+        homes_.member().ServesLastHandlers(term) && node_.IsAskedFromTerm(search->id, term)) {
+      return AskForLastHandler(search);
+    }
     const Status usable = is_here ? CheckServed(search->id, *place.home)
                                   : registry_.Check(place.datacenter, Registry::Purpose::kHeldHome);
     // A holder exists, so a refusal without a reason means that its record is still on its way here.
@@ -114,6 +119,17 @@ void HomeLocator::AskIfActive(const SearchPtr& search) {
                              return search->done(found);
                            TryAgain(search, NotOwner("its home is moving"));
                          });
+}
+
+// The move waits for that handler, so its ask cannot wait for the move.
+void HomeLocator::AskForLastHandler(const SearchPtr& search) {
+  const Time soon = context_.clock.Now() + context_.lease.length / 4;
+  node_.LocateInCluster(search->id, search->stale, std::min(soon, search->deadline),
+                        [this, search](const StatusOr<Location>& found) {
+                          if (found.ok() || IsActivationOutcome(found.status()))
+                            return search->done(found);
+                          TryAgain(search, NotOwner("its home is moving"));
+                        });
 }
 
 // Members that leave still start the grains that OnDeactivate() calls, so a home is evacuated only
@@ -243,6 +259,8 @@ void HomeLocator::FindTerm(const GrainId& id, std::function<void(StatusOr<uint64
                    return answer(
                        NotOwner("place " + id.ToString() + ": it belongs to " + place->datacenter));
                  }
+                 if (homes_.member().ServesLastHandlers(place->home->term))
+                   return answer(place->home->term);
                  const Status served = CheckServed(id, *place->home);
                  served.ok() ? answer(place->home->term) : answer(served);
                });

@@ -55,6 +55,7 @@ class HomeLocator : public cluster::Locator {
   void Try(const SearchPtr& search);
   void OnHome(const SearchPtr& search, const GrainHome& place);
   void AskIfActive(const SearchPtr& search);
+  void AskForLastHandler(const SearchPtr& search);
   void AskOwnCluster(const SearchPtr& search, const HomeInfo& home);
   void AskGateway(const SearchPtr& search, const GrainHome& place);
   void OnLocated(const SearchPtr& search, const StatusOr<cluster::Location>& location);

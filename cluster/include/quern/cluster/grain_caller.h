@@ -151,6 +151,8 @@ class GrainCaller {
 
   // Returns true if messages for the grain wait here. Thread-safe.
   bool HasWaiting(const GrainId& id);
+  // Returns true if one of them is an ask of a grain of that term. Thread-safe.
+  bool HasAskFromTerm(const GrainId& id, uint64_t term);
 
   // Returns the tells that wait here, per grain, and counts those that found no host. Thread-safe.
   std::vector<quern::internal::UnfinishedWork> WaitingTells();

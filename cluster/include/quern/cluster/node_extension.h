@@ -58,6 +58,9 @@ class NodeInterior {
   // datacenter has held that term, the node's clients are notified, too.
   virtual void ForgetTerm(uint64_t term, bool was_held_here) = 0;
 
+  // Returns true if an ask waits here for that grain, whose sender is a grain of that term.
+  virtual bool IsAskedFromTerm(const GrainId& id, uint64_t term) = 0;
+
   // Returns true while the lease of the node is valid.
   virtual bool HasLease() const = 0;
 
