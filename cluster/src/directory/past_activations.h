@@ -15,6 +15,7 @@
 #include <utility>
 
 #include <absl/base/thread_annotations.h>
+#include <absl/container/flat_hash_map.h>
 #include <absl/synchronization/mutex.h>
 
 #include "quern/cluster/limits.h"
@@ -93,7 +94,7 @@ class EndedEpochs {
 
   mutable absl::Mutex mutex_;
   size_t max_ ABSL_GUARDED_BY(mutex_);
-  std::unordered_map<GrainId, Epoch, GrainIdHash> by_id_ ABSL_GUARDED_BY(mutex_);
+  absl::flat_hash_map<GrainId, Epoch, GrainIdHash> by_id_ ABSL_GUARDED_BY(mutex_);
   std::deque<GrainId> order_ ABSL_GUARDED_BY(mutex_);
   Epoch floor_ ABSL_GUARDED_BY(mutex_);
 };

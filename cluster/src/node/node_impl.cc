@@ -433,16 +433,19 @@ void NodeImpl::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   if (directory_ == nullptr) return;
   receiver_->OnDeactivated(id, epoch);
   leave_->OnDeactivated();
-  const auto report = [this, id, epoch] {
-    directory_->OnDeactivated(id, epoch);
-    relocator_->OnDeactivated(id, epoch);
-  };
-  const auto announce = [this, id, report] {
-    if (directory_ == nullptr) return;
-    caller_->HasWaiting(id) ? directory_->AnnounceForwarding(id, report) : report();
-  };
   const bool is_stale = context_.fence.IsUp() || !relocator_->HasLeaseOf(epoch.home_term);
-  is_stale ? announce() : caller_->FlushTellsOf(id, epoch, announce);
+  if (is_stale) return ReportEnd(id, epoch);
+  caller_->FlushTellsOf(id, epoch, [this, id, epoch] { ReportEnd(id, epoch); });
+}
+
+void NodeImpl::ReportEnd(const GrainId& id, const Epoch& epoch) {
+  if (directory_ == nullptr) return;
+  const auto report = [this](const GrainId& grain, const Epoch& ended) {
+    directory_->OnDeactivated(grain, ended);
+    relocator_->OnDeactivated(grain, ended);
+  };
+  if (!caller_->HasWaiting(id)) return report(id, epoch);
+  directory_->AnnounceForwarding(id, std::bind_front(report, id, epoch));
 }
 
 void NodeImpl::OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::UserMessage& message,

@@ -173,6 +173,7 @@ class NodeImpl : public Node,
   void OnOutsiderMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
                          const ReplySystem& reply);
   void OnDeactivated(const GrainId& id, const Epoch& epoch);
+  void ReportEnd(const GrainId& id, const Epoch& epoch);
   bool IsMember(const remoting::NodeIdentity& peer) const {
     return peer.role == remoting::NodeRole::kNode && peer.datacenter == options_.datacenter;
   }

@@ -16,6 +16,7 @@
 #include "quern/runtime/internal/json_field.h"
 #include "quern/runtime/internal/json_writer.h"
 #include "quern/runtime/internal/map_part.h"
+#include "quern/runtime/internal/reused_memory.h"
 #include "record/record.h"
 
 namespace quern::internal {
@@ -265,7 +266,11 @@ uint64_t RecordValue::Digest() const {
   const SenderRows::Hidden hidden(view.marks);
   uint64_t digest = 0;
   (void)Caught([&] {
-    if (std::string bytes; typed_.EncodeValue(&bytes).ok()) digest = DigestOfBytes(bytes) ^ of_rows;
+    constexpr size_t kKeptBytesMax = 64 << 10;
+    const Scratch<std::string> bytes;
+    bytes->clear();
+    if (typed_.EncodeValue(&*bytes).ok()) digest = DigestOfBytes(*bytes) ^ of_rows;
+    if (bytes->capacity() > kKeptBytesMax) std::string().swap(*bytes);
   });
   return digest;
 }
