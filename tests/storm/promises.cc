@@ -118,7 +118,11 @@ Millis ServiceTime(const World& world, const Stream& stream) {
                               : 0) *
                          Hop(world);
   if (stream.deactivate_every == 0) return own;
-  return own + (locks ? 3 : 1) * Turnover(world, stream) / stream.deactivate_every;
+  const bool awaits_second = stream.feature == Feature::kRelay && stream.variant == 1;
+  return own + (locks           ? 3
+                : awaits_second ? 2
+                                : 1) *
+                   Turnover(world, stream) / stream.deactivate_every;
 }
 
 double Utilisation(const World& world, const Stream& stream) {
