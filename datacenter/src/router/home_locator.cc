@@ -127,7 +127,7 @@ void HomeLocator::AskForLastHandler(const SearchPtr& search) {
   node_.LocateInCluster(search->id, search->stale, std::min(soon, search->deadline),
                         [this, search](const StatusOr<Location>& found) {
                           if (found.ok() || IsActivationOutcome(found.status()))
-                            return search->done(found);
+                            return OnLocated(search, found);
                           TryAgain(search, NotOwner("its home is moving"));
                         });
 }
