@@ -117,6 +117,10 @@ INSTANTIATE_TEST_SUITE_P(
               "world seed=1769 seconds=3 datacenters=2 nodes=1 stream keyed variant=1 callers=2 "
               "keys=2 work_ms=100 idle_ms=100 stop_ms=200 eager=1 scope=1 "
               "event drain_datacenter at_ms=2164"},
+        Found{
+            "AWorkflowContinuesAlthoughItsNodeHadAWrongClockAndHasCrashed",
+            "world seed=1553 seconds=6 nodes=1 database=1 stream workflow period_ms=4000 "
+            "work_ms=1000 width=8 event clock_jump for_ms=4000 amount=3600 event crash at_ms=6455"},
         Found{"AWorkflowThatStartsDuringAStopRuns",
               "world seed=46 seconds=3 database=1 stream workflow callers=2 period_ms=2000 "
               "start_ms=1500 event deploy amount=1"}),

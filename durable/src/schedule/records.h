@@ -111,7 +111,8 @@ struct PageSummary {
 
 // The State of a shard.
 struct ShardRecord {
-  uint32_t pages = 0;  // they are numbered from 0
+  uint32_t pages = 0;                      // they are numbered from 0
+  std::optional<int64_t> clock_mark = {};  // of the first shard (clock_sweeps.h)
 };
 
 inline int64_t Nanoseconds(WallTime time) { return time.time_since_epoch().count(); }

@@ -18,6 +18,7 @@
 #include "quern/runtime/logger.h"
 #include "quern/runtime/state.h"
 #include "schedule/answer_box.h"
+#include "schedule/clock_sweeps.h"
 #include "schedule/counters.h"
 #include "schedule/forwarder.h"
 #include "schedule/import_reader.h"
@@ -156,7 +157,7 @@ class ShardGrain : public Grain<ShardApi> {
                     std::move(reply));
   }
 
-  void On(const Poll&) {
+  void On(const Poll& poll) {
     // A tick does not belong to the request that happens to wake the shard.
     const HeaderScope no_headers{Headers()};
     Cancel(timer_);
@@ -173,7 +174,12 @@ class ShardGrain : public Grain<ShardApi> {
       PollBy(forwarder_->Sweep(Now().steady));
     }
     while (auto delivery = table_.Next(Now())) Send(*std::move(delivery));
-    if (poller_.has_value()) PollBy(poller_->Advance());
+    if (poller_.has_value()) {
+      const ClockSweeps::Step step = sweeps_.Advance(Now(), poll.clock, record_->clock_mark);
+      if (step.has_changed_mark && !record_.Save().ok()) return;
+      if (step.sweeps) poller_->Sweep();
+      PollBy(poller_->Advance());
+    }
     for (ImportReader& reader : import_readers_) PollBy(reader.Advance());
     PollBy(table_.has_changes() || pager_.has_work()
                ? Now().steady
@@ -449,6 +455,7 @@ class ShardGrain : public Grain<ShardApi> {
   std::set<uint32_t> wanted_;  // the cold pages that the delayed requests need
   std::vector<absl::AnyInvocable<void(const Status& loaded)>> delayed_;
   std::optional<WakeUpPoller> poller_;
+  ClockSweeps sweeps_;
   std::list<ImportReader> import_readers_;
   const std::shared_ptr<AnswerBox<Answer>> answers_ = std::make_shared<AnswerBox<Answer>>(Self());
   std::vector<Deferred<void>> waiting_;

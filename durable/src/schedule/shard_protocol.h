@@ -78,7 +78,9 @@ struct Looked {
   bool has_homes = false;  // it knows that homes hold schedules
 };
 // Makes a shard do all work that is due.
-struct Poll {};
+struct Poll {
+  std::optional<int64_t> clock = {};  // the sender's wall time, if it is about to store wake-ups
+};
 using PolledApi = Protocol<void(Poll)>;
 
 struct ShardApi : Protocol<void(SetRequest), void(CancelRequest), void(PauseRequest),

@@ -6,10 +6,12 @@
 #include <string>
 
 #include "quern/channel/schedule/internal/wake_ups.h"
+#include "quern/runtime/future.h"
 #include "quern/runtime/internal/event_log.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/owed_wake_ups.h"
 #include "quern/runtime/internal/system_access.h"
+#include "schedule/clock_sweeps.h"
 #include "schedule/shard_protocol.h"
 
 namespace quern::schedule {
@@ -21,6 +23,7 @@ struct PollerContact final : SystemService {
   void Stop() override {}
 
   std::atomic<bool> made{false};
+  std::atomic<WallTime> reported{WallTime::min()};
 };
 
 // In a cluster the shard may run on a node that knows only the common store, and a home rule may tie it
@@ -57,6 +60,18 @@ Status ContactShards(System& system) {
   Status polled = ShardAt(system, kWakingShard).Ask(Poll{}, in_a_save);
   if (polled.ok()) made = true;
   return polled;
+}
+
+// A failure only delays workflows after a wrong clock, so it fails no save.
+void ReportClock(System& system) {
+  std::atomic<WallTime>& reported = system.Service<PollerContact>().reported;
+  const WallTime now = system.clock().WallNow();
+  WallTime last = reported;
+  const bool is_recent = last <= now && now - kClockReportEvery < last;
+  if (is_recent || !reported.compare_exchange_strong(last, now)) return;
+  const internal::HarmlessCalls harmless;
+  AskThen(ShardAt(system, kWakingShard), Poll{Nanoseconds(now)}, kScheduleShardCallEvery,
+          [](const Status&) {});
 }
 
 StatusOr<bool> ArrangeWakeUp(System& system, const GrainId& grain, bool in_commit) {

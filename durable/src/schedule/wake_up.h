@@ -23,6 +23,10 @@ namespace quern::schedule {
 //   NOT_FOUND  No node hosts schedules.
 Status ContactShards(System& system);
 
+// Reports the wall time to the first shard, unless that was done within kClockReportEvery. Call it before a save
+// with a wake-up in its commit. Never suspends.
+void ReportClock(System& system);
+
 // Stores the entry. Fails as SetSchedule() does. Suspends; no further handler of the caller begins.
 Status SetWakeUp(System& system, const GrainId& grain);
 

@@ -33,6 +33,11 @@ void WakeUpPoller::Add(StateStore& store) {
   }
 }
 
+void WakeUpPoller::Sweep() {
+  FindStores();
+  for (auto& [store, scan] : scans_) scan.BeginSweep(Now());
+}
+
 Time WakeUpPoller::Advance() {
   answers_.Run();
   FindStores();

@@ -25,6 +25,9 @@ class WakeUpPoller {
   // Does nothing if the store is known, or has no rows.
   void Add(StateStore& store);
 
+  // Has all grains with a wake-up woken once, however late that is due.
+  void Sweep();
+
   // Does all work that is due. Returns when it has to be called again, unless it sends a Poll before.
   Time Advance();
 

@@ -20,6 +20,13 @@ WakeUpScan::WakeUpScan(Moment now) : early_until_(WallTimeAfter(now.wall, kOutbo
   cursors_[kFirst].read_at = now.steady;
 }
 
+void WakeUpScan::BeginSweep(Moment now) {
+  Cursor& sweep = cursors_[kSweep];
+  if (sweep.reading || !sweep.due.empty() || sweep.read_at != kNever) return;
+  sweep.passed = internal::WakeUp{.due = now.wall};
+  sweep.read_at = now.steady;
+}
+
 std::optional<WakeUpScan::Ask> WakeUpScan::NextAsk(Time now) {
   for (Cursor& cursor : cursors_) {
     auto& under_way = cursor.under_way;
@@ -48,14 +55,15 @@ uint32_t WakeUpScan::OnAnswer(const Ask& ask, const Status& answer) {
 
 std::optional<WakeUpScan::Read> WakeUpScan::NextRead(Moment now) {
   PlanRound(now.steady);
-  for (const Pass pass : {kFirst, kRepeat}) {
+  for (const Pass pass : {kFirst, kRepeat, kSweep}) {
     Cursor& cursor = cursors_[pass];
     if (!cursor.due.empty() || now.steady < cursor.read_at) continue;
     cursor.read_at = kNever;
     cursor.reading = true;
     const WallTime due_by = pass == kFirst
                                 ? std::max(early_until_, WallTimeAfter(now.wall, kWakeUpReadEvery))
-                                : now.wall;
+                            : pass == kRepeat ? now.wall
+                                              : WallTime::max();
     return Read{pass, {due_by, cursor.passed, kWakeUpsPerRead}};
   }
   return std::nullopt;
@@ -71,7 +79,7 @@ void WakeUpScan::OnRead(Pass pass, Found found, Moment now) {
   if (!found.ok()) return;
   for (internal::WakeUp& wake_up : *found) {
     if (pass == kRepeat && wake_up > round_end_) break;
-    if (wake_up.due > std::max(now.wall, early_until_)) {
+    if (pass != kSweep && wake_up.due > std::max(now.wall, early_until_)) {
       pause = std::clamp(wake_up.due - now.wall, kWakeUpReadPauseMin, pause);
       break;
     }
@@ -79,7 +87,7 @@ void WakeUpScan::OnRead(Pass pass, Found found, Moment now) {
   }
   if (cursor.due.size() >= kWakeUpsPerRead) {
     cursor.read_at = now.steady;
-  } else if (pass == kRepeat) {
+  } else if (pass != kFirst) {
     cursor.read_at = kNever;
   } else {
     cursor.read_at = TimeAfter(now.steady, pause);
@@ -88,7 +96,7 @@ void WakeUpScan::OnRead(Pass pass, Found found, Moment now) {
 }
 
 void WakeUpScan::PlanRound(Time now) {
-  auto& [first, repeat] = cursors_;
+  auto& [first, repeat, sweep] = cursors_;
   if (repeat.reading || !repeat.due.empty() || repeat.read_at != kNever) return;
   // With nothing behind it, the first cursor reads from the beginning, and no round is needed.
   if (!repeat.passed.has_value() && round_end_ == first.passed) {

@@ -1,8 +1,9 @@
-// A WakeUpScan says when to read the wake-ups of one store, and which grain to wake. It has two cursors, so
+// A WakeUpScan says when to read the wake-ups of one store, and which grain to wake. It has cursors, so
 // its memory does not depend on the number of wake-ups, and grains that keep failing delay no others:
 //
 //   kFirst   follows the clock, and passes each wake-up when it is due.
 //   kRepeat  walks in rounds over those behind kFirst, with a pause of kOutboxWakeEvery before each round.
+//   kSweep   walks once over those ahead of the clock, after BeginSweep().
 //
 // A state machine without I/O. Owner only.
 
@@ -23,7 +24,7 @@ namespace quern::schedule {
 
 class WakeUpScan {
  public:
-  enum Pass : uint8_t { kFirst, kRepeat };
+  enum Pass : uint8_t { kFirst, kRepeat, kSweep };
   using Found = StatusOr<std::vector<internal::WakeUp>>;
 
   struct Read {
@@ -37,6 +38,9 @@ class WakeUpScan {
 
   // A start may follow a crash, so wake-ups of the next kOutboxWakeEvery count as due at first.
   explicit WakeUpScan(Moment now);
+
+  // Does nothing while a sweep is under way.
+  void BeginSweep(Moment now);
 
   // Returns a grain to wake now, if there is one.
   std::optional<Ask> NextAsk(Time now);
@@ -69,7 +73,7 @@ class WakeUpScan {
 
   void PlanRound(Time now);
 
-  std::array<Cursor, 2> cursors_;
+  std::array<Cursor, 3> cursors_;
   WallTime early_until_;
   std::optional<internal::WakeUp> round_end_;  // while a round is planned or under way
   uint64_t round_ = 0;

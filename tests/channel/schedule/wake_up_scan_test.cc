@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "quern/channel/schedule/limits.h"
+#include "schedule/clock_sweeps.h"
 
 namespace quern::schedule::scan_test {
 
@@ -154,6 +155,49 @@ TEST_F(WakeUpScanTest, ContinuesAfterAnOutageOfTheStore) {
 
   EXPECT_THAT(asked_["keeps"], ElementsAre(0, 60));
   EXPECT_THAT(asked_["ends"], ElementsAre(60));
+}
+
+TEST_F(WakeUpScanTest, ASweepWakesEachGrainOnceHoweverLateItIsDue) {
+  Store("keeps", 1000h, 2 * kWakeUpsPerRead + 1);
+  RunTo(1min);
+  ASSERT_THAT(asked_["keeps"], IsEmpty());
+
+  scan_.BeginSweep(Now());
+  RunTo(1h);
+
+  EXPECT_THAT(asked_["keeps"], SizeIs(2 * kWakeUpsPerRead + 1));
+}
+
+// Returns the minutes of the sweeps in a day, after a report that is so far ahead.
+std::vector<int64_t> SweepsAfter(Duration ahead, std::optional<int64_t>& mark) {
+  constexpr WallTime kBegin{1000h};
+  ClockSweeps sweeps;
+  std::vector<int64_t> minutes;
+  std::optional<int64_t> report = Nanoseconds(kBegin + ahead);
+  for (Duration passed{}; passed < 24h; passed += 5s) {
+    if (sweeps.Advance({kBegin + passed, Time() + passed}, std::exchange(report, {}), mark).sweeps)
+      minutes.push_back(passed / 1min);
+  }
+  return minutes;
+}
+
+TEST(ClockSweepsTest, ClocksThatAgreeCauseNoSweep) {
+  std::optional<int64_t> mark;
+
+  EXPECT_THAT(SweepsAfter(30s, mark), IsEmpty());
+}
+
+TEST(ClockSweepsTest, SweepsEndWhenTheTimeOfTheMarkHasCome) {
+  std::optional<int64_t> mark;
+
+  EXPECT_THAT(SweepsAfter(10min, mark), ElementsAre(0, 0, 0, 1, 3, 7));
+}
+
+TEST(ClockSweepsTest, AMarkThatIsYearsAheadIsForgotten) {
+  std::optional<int64_t> mark;
+
+  EXPECT_EQ(SweepsAfter(50'000h, mark).back(), 255);
+  EXPECT_EQ(mark, std::nullopt);
 }
 
 }  // namespace quern::schedule::scan_test
