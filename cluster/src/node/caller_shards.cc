@@ -62,12 +62,25 @@ bool CallerShards::Holds(const GrainId& id,
   });
 }
 
-bool CallerShards::HasAskFromTerm(const GrainId& id, uint64_t term) {
+// A tell that was meant for an activation here does not hold up its sender, because this node forwards it.
+bool CallerShards::HoldsUpTerm(const GrainId& id, uint64_t term) {
   return Holds(id, [term](const GrainCallPtr& call) {
     const RemoteMessage& message = call->message;
-    return message.expects_reply() && message.sender().epoch.home_term == term &&
-           !message.given_up();
+    if (message.sender().epoch.home_term != term) return false;
+    return message.expects_reply() ? !message.given_up() : call->rank.addressed.IsZero();
   });
+}
+
+std::set<std::string> CallerShards::AskersOf(const GrainId& id) {
+  std::set<std::string> askers;
+  std::vector<std::string> chain;
+  Holds(id, [&](const GrainCallPtr& call) {
+    if (!call->message.expects_reply() || call->message.given_up()) return false;
+    call->message.CopyCallChain(&chain);
+    askers.insert(chain.begin(), chain.end());
+    return false;
+  });
+  return askers;
 }
 
 // A message that comes back from a mailbox may be from any peer.

@@ -57,10 +57,11 @@ class CallerShards {
       remote_[hash % remote_.size()].store(is_remote ? hash : 0, std::memory_order_relaxed);
   }
 
-  // These five act as those of GrainCaller.
+  // These six act as those of GrainCaller.
   bool HoldsFrom(const GrainId& id, const remoting::ProcessId& from);
   bool HasWaiting(const GrainId& id);
-  bool HasAskFromTerm(const GrainId& id, uint64_t term);
+  bool HoldsUpTerm(const GrainId& id, uint64_t term);
+  std::set<std::string> AskersOf(const GrainId& id);
   std::function<bool()> EarlierCallsHaveEnded();
   std::vector<quern::internal::UnfinishedWork> WaitingTells();
 

@@ -253,8 +253,11 @@ void GrainCaller::FlushTellsOf(const GrainId& sender, const Epoch& epoch,
   impl_->lines().FlushTellsOf(sender, epoch, std::move(done));
 }
 bool GrainCaller::HasWaiting(const GrainId& id) { return impl_->shards().HasWaiting(id); }
-bool GrainCaller::HasAskFromTerm(const GrainId& id, uint64_t term) {
-  return impl_->shards().HasAskFromTerm(id, term);
+bool GrainCaller::HoldsUpTerm(const GrainId& id, uint64_t term) {
+  return impl_->shards().HoldsUpTerm(id, term);
+}
+std::set<std::string> GrainCaller::AskersOf(const GrainId& id) {
+  return impl_->shards().AskersOf(id);
 }
 std::vector<quern::internal::UnfinishedWork> GrainCaller::WaitingTells() {
   auto tells = impl_->shards().WaitingTells();

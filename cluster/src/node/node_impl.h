@@ -118,8 +118,12 @@ class NodeImpl : public Node,
     caller_->OnGrainsGone(process);
   }
   void ForgetTerm(uint64_t term, bool was_held_here) override;
-  bool IsAskedFromTerm(const GrainId& id, uint64_t term) override {
-    return caller_->HasAskFromTerm(id, term);
+  bool HoldsUpTerm(const GrainId& id, uint64_t term) override {
+    return caller_->HoldsUpTerm(id, term);
+  }
+  std::set<std::string> AskersOf(const GrainId& id) override { return caller_->AskersOf(id); }
+  std::vector<ActivationInfo> Unreported() const override {
+    return directory_ == nullptr ? std::vector<ActivationInfo>() : directory_->hosted();
   }
   bool HasLease() const override { return !context_.fence.IsUp(); }
   void SetUnfit(bool unfit) override {

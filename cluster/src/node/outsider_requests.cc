@@ -4,6 +4,7 @@
 #include "node/datacenter_lookup.h"
 #include "node/member_list.h"
 #include "node/store_probe.h"
+#include "quern/cluster/locate_request.h"
 #include "quern/cluster/node_extension.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/cluster.pb.h"
@@ -68,6 +69,12 @@ void AnswerOutsider(NodeContext& node, const LocateFunction& locate,
   const NodeOptions& options = node.options;
   if (body.type == v1::LocateRequest::descriptor()->full_name()) {
     return LocateForOutsider(locate, *options.clock, body, reply);
+  }
+  if (body.type == kLocateForLastHandlerType && options.extension != nullptr &&
+      from.role == remoting::NodeRole::kNode) {
+    return LocateForOutsider(
+        std::bind_front(&NodeExtension::LocateForLastHandler, options.extension), *options.clock,
+        body, reply);
   }
   const bool is_global = options.extension != nullptr && body.type == kGlobalStoreProbeType;
   if ((is_global || body.type == kStoreProbeType) && reply && from.client_role.empty()) {

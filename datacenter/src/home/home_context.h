@@ -44,8 +44,9 @@ class HomePort {
 
   // Asks the activations of a term on this node to end, and returns how many there are.
   virtual size_t EndGrains(uint64_t term, const Status& why) = 0;
-  // Acts as EndGrains(), but leaves out the shards of the home's schedules. After the first call it also spares the
-  // activations that have only just begun, because a last handler has asked for them.
+  // Acts as EndGrains(), but leaves out the shards of the home's schedules. It spares the activations that start, and
+  // after the first call those that have only just begun, because a last handler may have called them. It returns
+  // zero only when the tells of those that have ended have arrived, too.
   virtual size_t EndGrainsBeforeShards(uint64_t term, const Status& why, bool /*is_first*/) {
     return EndGrains(term, why);
   }

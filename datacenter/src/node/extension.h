@@ -68,6 +68,11 @@ class Extension final : public cluster::NodeExtension {
     if (locator_ != nullptr) return locator_->Locate(id, stale, deadline, std::move(done));
     waiting_.emplace_back([=, this] { Locate(id, stale, deadline, done); });
   }
+  void LocateForLastHandler(const GrainId& id, const Epoch& stale, Time deadline,
+                            std::function<void(StatusOr<cluster::Location>)> done) override {
+    if (closed_ || locator_ == nullptr) return Locate(id, stale, deadline, std::move(done));
+    locator_->LocateForLastHandler(id, stale, deadline, std::move(done));
+  }
   bool MayFindHostsBelow(uint32_t level) override {
     return !closed_ && gateways_ != nullptr && gateways_->MayHaveNodesBelow(level);
   }

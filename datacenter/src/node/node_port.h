@@ -3,6 +3,7 @@
 #ifndef QUERN_DATACENTER_SRC_NODE_NODE_PORT_H_
 #define QUERN_DATACENTER_SRC_NODE_NODE_PORT_H_
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <set>
@@ -79,16 +80,20 @@ class NodePort final : public HomePort {
   }
 
   size_t EndGrainsBeforeShards(uint64_t term, const Status& why, bool is_first) override {
-    size_t count = 0;
+    const auto counts = [term](const ActivationInfo& activation) {
+      return activation.epoch.home_term == term &&
+             activation.id.kind != quern::internal::kHomeShardKind;
+    };
+    size_t count = node_ == nullptr ? 0 : std::ranges::count_if(node_->Unreported(), counts);
     const Activations active_before = std::exchange(active_at_last_look_[term], {});
     active_at_last_look_.erase(term);
     for (const ActivationInfo& activation : system_.network_port().Activations()) {
-      if (activation.epoch.home_term != term) continue;
-      if (activation.id.kind == quern::internal::kHomeShardKind) continue;
+      if (!counts(activation)) continue;
       ++count;
+      if (activation.state != ActivationState::kActive) continue;
       if (is_first || active_before.contains({activation.id, activation.epoch})) {
         system_.network_port().Deactivate(activation.id, why);
-      } else if (activation.state == ActivationState::kActive) {
+      } else {
         active_at_last_look_[term].emplace(activation.id, activation.epoch);
       }
     }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <ranges>
+#include <set>
+#include <string>
 #include <utility>
 
 #include "home/home_table.h"
@@ -31,6 +33,16 @@ Status NotOwner(const std::string& text) {
   return WithReason(absl::AbortedError(text), Reason::kNotOwner);
 }
 
+// Reads an entry of RemoteMessage::call_chain(). That of an actor names no grain.
+std::optional<GrainId> GrainOfAsker(std::string_view path) {
+  constexpr std::string_view kReentrant = "(reentrant) ";
+  if (path.starts_with(kReentrant)) path.remove_prefix(kReentrant.size());
+  const size_t slash = path.find('/');
+  if (slash == std::string_view::npos) return std::nullopt;
+  GrainId id{std::string(path.substr(0, slash)), std::string(path.substr(slash + 1))};
+  return id.Validate().ok() ? std::optional(std::move(id)) : std::nullopt;
+}
+
 // A datacenter is inactive while its last member still leaves. One that was not seen as a holder has mostly been gone
 // for long, so it gets only the highest floor that it could have raised itself.
 cluster::NodeExtension::FormerHolder AsFormerHolder(const DatacenterInfo& info, uint64_t next_term,
@@ -53,6 +65,8 @@ struct HomeLocator::Search {
   Located done;
   bool is_global = false;
   support::Backoff backoff{kPauseMin, kPauseMax};
+  bool is_for_last_handler = false;  // of its grain's home, which moves
+  std::set<std::string> known_askers{};
 };
 
 HomeLocator::HomeLocator(HomeFinder& finder, HomeProtocol& homes, const Registry& registry,
@@ -70,12 +84,22 @@ HomeLocator::HomeLocator(HomeFinder& finder, HomeProtocol& homes, const Registry
     Forget(before->holder);
     if (before->term != now.term) moves_.push_back({*before, now});
     if (moves_.size() > kMovesKept) moves_.pop_front();
-    if (before->holder != now.holder) OnMoved(now.name);
+    if (before->holder != now.holder || (now.moving && !before->moving)) OnMoved(now.name);
   });
 }
 
 void HomeLocator::Locate(const GrainId& id, const Epoch& stale, Time deadline, Located done) {
   Try(std::make_shared<Search>(Search{id, stale, context_.clock.Now(), deadline, std::move(done)}));
+}
+
+void HomeLocator::LocateForLastHandler(const GrainId& id, const Epoch& stale, Time deadline,
+                                       Located done) {
+  Try(std::make_shared<Search>(Search{.id = id,
+                                      .stale = stale,
+                                      .began = context_.clock.Now(),
+                                      .deadline = deadline,
+                                      .done = std::move(done),
+                                      .is_for_last_handler = true}));
 }
 
 void HomeLocator::Try(const SearchPtr& search) {
@@ -93,10 +117,9 @@ void HomeLocator::OnHome(const SearchPtr& search, const GrainHome& place) {
     if (is_here && place.home->moving && search->id.kind == quern::internal::kHomeShardKind) {
       return AskIfActive(search);
     }
-    if (const uint64_t term = place.home->term;
-        homes_.member().ServesLastHandlers(term) && node_.IsAskedFromTerm(search->id, term)) {
-      return AskForLastHandler(search);
-    }
+    const bool may_serve =
+        is_here ? homes_.member().ServesLastHandlers(place.home->term) : place.home->moving;
+    if (may_serve && HoldsUp(search, *place.home)) return AskForLastHandler(search, place);
     const Status usable = is_here ? CheckServed(search->id, *place.home)
                                   : registry_.Check(place.datacenter, Registry::Purpose::kHeldHome);
     // A holder exists, so a refusal without a reason means that its record is still on its way here.
@@ -121,15 +144,36 @@ void HomeLocator::AskIfActive(const SearchPtr& search) {
                          });
 }
 
-// The move waits for that handler, so its ask cannot wait for the move.
-void HomeLocator::AskForLastHandler(const SearchPtr& search) {
-  const Time soon = context_.clock.Now() + context_.lease.length / 4;
-  node_.LocateInCluster(search->id, search->stale, std::min(soon, search->deadline),
-                        [this, search](const StatusOr<Location>& found) {
-                          if (found.ok() || IsActivationOutcome(found.status()))
-                            return OnLocated(search, found);
-                          TryAgain(search, NotOwner("its home is moving"));
-                        });
+// An ask may have passed other homes and datacenters on its way from a handler of this home. The home of an asker
+// may be known only at the next try.
+bool HomeLocator::HoldsUp(const SearchPtr& search, const HomeInfo& home) {
+  for (const std::string& path : node_.AskersOf(search->id)) {
+    if (search->is_for_last_handler) break;
+    const std::optional<GrainId> asker = GrainOfAsker(path);
+    if (!asker.has_value() || !search->known_askers.insert(path).second) continue;
+    finder_.Find(*asker, HomeFinder::IfUnclaimed::kFail, search->deadline,
+                 [search, term = home.term](const StatusOr<GrainHome>& its) {
+                   search->is_for_last_handler |= its.ok() && its->home && its->home->term == term;
+                 });
+  }
+  return search->is_for_last_handler || node_.HoldsUpTerm(search->id, home.term);
+}
+
+// The move waits for that handler, so its call cannot wait for the move.
+void HomeLocator::AskForLastHandler(const SearchPtr& search, const GrainHome& place) {
+  const Time until = std::min(context_.clock.Now() + context_.lease.length / 4, search->deadline);
+  const auto done = [this, search](const StatusOr<Location>& found) {
+    if (found.ok() || IsActivationOutcome(found.status())) return OnLocated(search, found);
+    TryAgain(search, NotOwner("its home is moving"));
+  };
+  if (place.datacenter == context_.datacenter)
+    return node_.LocateInCluster(search->id, search->stale, until, done);
+  remoting::SystemBody request = cluster::LocateRequestFor(search->id, search->stale);
+  request.type = cluster::kLocateForLastHandlerType;
+  gateways_.Call(
+      place.datacenter, request, until,
+      [id = search->id, done](const auto& answer) { done(cluster::LocatedAt(id, answer)); },
+      Registry::Purpose::kHeldHome);
 }
 
 // Members that leave still start the grains that OnDeactivate() calls, so a home is evacuated only

@@ -31,6 +31,7 @@ class HomeLocator : public cluster::Locator {
               cluster::NodeInterior& node);
 
   void Locate(const GrainId& id, const Epoch& stale, Time deadline, Located done) override;
+  void LocateForLastHandler(const GrainId& id, const Epoch& stale, Time deadline, Located done);
   bool IsFormerHolderUnreachable(uint64_t term) override;
 
   // Implements NodeExtension::FindTerm(). ABORTED (not_owner) makes the caller's search start again.
@@ -55,7 +56,8 @@ class HomeLocator : public cluster::Locator {
   void Try(const SearchPtr& search);
   void OnHome(const SearchPtr& search, const GrainHome& place);
   void AskIfActive(const SearchPtr& search);
-  void AskForLastHandler(const SearchPtr& search);
+  bool HoldsUp(const SearchPtr& search, const HomeInfo& home);
+  void AskForLastHandler(const SearchPtr& search, const GrainHome& place);
   void AskOwnCluster(const SearchPtr& search, const HomeInfo& home);
   void AskGateway(const SearchPtr& search, const GrainHome& place);
   void OnLocated(const SearchPtr& search, const StatusOr<cluster::Location>& location);

@@ -22,6 +22,8 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
+#include <string>
 #include <unordered_map>
 #include <vector>
 
@@ -151,8 +153,10 @@ class GrainCaller {
 
   // Returns true if messages for the grain wait here. Thread-safe.
   bool HasWaiting(const GrainId& id);
-  // Returns true if one of them is an ask of a grain of that term. Thread-safe.
-  bool HasAskFromTerm(const GrainId& id, uint64_t term);
+  // Returns true if a grain of that term cannot end before one of them has arrived. Thread-safe.
+  bool HoldsUpTerm(const GrainId& id, uint64_t term);
+  // Returns the paths of the actors and grains that wait for their replies, directly or not. Thread-safe.
+  std::set<std::string> AskersOf(const GrainId& id);
 
   // Returns the tells that wait here, per grain, and counts those that found no host. Thread-safe.
   std::vector<quern::internal::UnfinishedWork> WaitingTells();

@@ -20,6 +20,9 @@ namespace quern::cluster {
 // Returns the request. `stale` is the epoch of a location that was found to be wrong (zero: none).
 remoting::SystemBody LocateRequestFor(const GrainId& id, const Epoch& stale);
 
+// The type of the same request for NodeExtension::LocateForLastHandler(). Older gateways refuse it.
+inline constexpr char kLocateForLastHandlerType[] = "quern.cluster.LocateForLastHandler";
+
 // Returns the location in the answer, or the reason why the grain was not activated.
 //   DATA_LOSS  The answer cannot be parsed.
 StatusOr<Location> LocatedAt(const GrainId& id, const StatusOr<remoting::SystemBody>& answer);

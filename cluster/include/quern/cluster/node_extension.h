@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -58,8 +59,12 @@ class NodeInterior {
   // datacenter has held that term, the node's clients are notified, too.
   virtual void ForgetTerm(uint64_t term, bool was_held_here) = 0;
 
-  // Returns true if an ask waits here for that grain, whose sender is a grain of that term.
-  virtual bool IsAskedFromTerm(const GrainId& id, uint64_t term) = 0;
+  // Act as those of GrainCaller.
+  virtual bool HoldsUpTerm(const GrainId& id, uint64_t term) = 0;
+  virtual std::set<std::string> AskersOf(const GrainId& id) = 0;
+
+  // Returns the activations whose ends are not reported. One that has ended stays until its tells have arrived.
+  virtual std::vector<ActivationInfo> Unreported() const = 0;
 
   // Returns true while the lease of the node is valid.
   virtual bool HasLease() const = 0;
@@ -131,6 +136,12 @@ class NodeExtension : public Locator {
 
   // Acts as a NameCheck (name_check.h).
   virtual void CheckName(const GrainId& id, Time deadline, std::function<void(Status)> done) = 0;
+
+  // Acts as Locate() for an ask on which a handler of the grain's moving home depends.
+  virtual void LocateForLastHandler(const GrainId& id, const Epoch& stale, Time deadline,
+                                    std::function<void(StatusOr<Location>)> done) {
+    Locate(id, stale, deadline, std::move(done));
+  }
 
   // Returns the other datacenters that are neither lost nor inactive.
   virtual std::vector<std::string> LivingDatacenters() = 0;
