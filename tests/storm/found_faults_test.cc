@@ -85,7 +85,13 @@ INSTANTIATE_TEST_SUITE_P(
         Found{"TellsResumeIfThePeerHasConnectedWhileADialFailed",
               "world seed=127 seconds=88 datacenters=2 nodes=1 stream relay tells=1 callers=3 "
               "stream remote_actor callers=3 period_ms=8000 "
-              "event isolate_datacenter at_ms=14061 for_ms=12000"},
+              "event isolate_datacenter at_ms=14061 for_ms=12000"}),
+    ::testing::PrintToStringParamName());
+
+// These need a move, a failover or a wrong clock at the right moment.
+INSTANTIATE_TEST_SUITE_P(
+    RarePlans, FoundFaultsTest,
+    ::testing::Values(
         Found{"TellsOfAGrainThatMovesOutlastASlowActivation",
               "world seed=482 seconds=18 stream relay tells=1 period_ms=4800 idle_ms=1000 "
               "start_ms=6000 event deploy"},

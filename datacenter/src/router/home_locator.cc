@@ -161,7 +161,8 @@ bool HomeLocator::HoldsUp(const SearchPtr& search, const HomeInfo& home) {
 
 // The move waits for that handler, so its call cannot wait for the move.
 void HomeLocator::AskForLastHandler(const SearchPtr& search, const GrainHome& place) {
-  const Time until = std::min(context_.clock.Now() + context_.lease.length / 4, search->deadline);
+  const Time until =
+      std::min(TimeAfter(context_.clock.Now(), context_.lease.length / 4), search->deadline);
   const auto done = [this, search](const StatusOr<Location>& found) {
     if (found.ok() || IsActivationOutcome(found.status())) return OnLocated(search, found);
     TryAgain(search, NotOwner("its home is moving"));

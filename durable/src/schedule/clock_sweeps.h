@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "quern/support/backoff.h"
 #include "schedule/due_queue.h"
 #include "schedule/records.h"
 #include "schedule/recurrence.h"
@@ -43,8 +44,7 @@ class ClockSweeps {
     }
     rose_at_ = std::min(rose_at_, now.steady);
     if (now.steady < next_) return step;
-    next_ = TimeAfter(now.steady, pause_);
-    pause_ = std::min(2 * pause_, kMarkKept);
+    next_ = TimeAfter(now.steady, kPauses.At(sweeps_++));
     step.sweeps = true;
     if (now.steady - rose_at_ >= kMarkKept) {
       mark.reset();
@@ -56,6 +56,7 @@ class ClockSweeps {
  private:
   // Otherwise a clock that was years ahead would cause sweeps for years.
   static constexpr Duration kMarkKept = std::chrono::hours(4);
+  static constexpr support::Backoff kPauses{std::chrono::seconds(15), kMarkKept};
 
   static WallTime TimeOf(std::optional<int64_t> mark) {
     return mark.has_value() ? WallTimeOf(*mark) : WallTime::min();
@@ -63,7 +64,7 @@ class ClockSweeps {
 
   Time rose_at_ = kNever;
   Time next_ = Time::min();
-  Duration pause_ = std::chrono::seconds(15);
+  int64_t sweeps_ = 0;
 };
 
 }  // namespace quern::schedule
