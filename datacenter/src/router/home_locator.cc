@@ -39,7 +39,7 @@ std::optional<GrainId> GrainOfAsker(std::string_view path) {
   if (path.starts_with(kReentrant)) path.remove_prefix(kReentrant.size());
   const size_t slash = path.find('/');
   if (slash == std::string_view::npos) return std::nullopt;
-  GrainId id{std::string(path.substr(0, slash)), std::string(path.substr(slash + 1))};
+  GrainId id(path.substr(0, slash), path.substr(slash + 1));
   return id.Validate().ok() ? std::optional(std::move(id)) : std::nullopt;
 }
 

@@ -214,7 +214,7 @@ class Outbox : public std::enable_shared_from_this<Outbox> {
   bool woken_ = false;   // a wake-up is on its way
   bool batching_ = false;
   absl::flat_hash_map<PeerAddress, std::unique_ptr<Entry>, PeerAddressHash> peers_;
-  std::set<ProcessId> refused_ ABSL_GUARDED_BY(lock_);
+  std::set<ProcessId> refused_;
   absl::flat_hash_set<ProcessId> connected_;
   std::vector<Entry*> missed_;  // never those of clients, which Remove() frees
   Entry* last_found_ = nullptr;
