@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -35,6 +36,16 @@ class OpenApiTest(NodeTest):
         functions = "^POST /(login|logout|lists/.key./todos)$"
         subprocess.run([*command, "--checks", "all", "--exclude-name-regex", f"{functions}|/(Crash|Fail|Throw|Hold|Flood)$|/load/"], check=True, cwd=self.folder)
         subprocess.run([*command, "--checks", "not_a_server_error", "--include-name-regex", functions], check=True, cwd=self.folder)
+
+    def test_a_duration_is_described_as_far_as_its_field_holds_it(self):
+        node = self.start().serving()
+        pattern = json.loads(node.fetch("/openapi.json?exact")[1])["components"]["schemas"]["Echo"]["properties"]["span"]["pattern"]
+        held = ["0", "-1.5s", "9223372035.999999999s", "9223372036.854775807s", "-9223372036.854775808s", "315576000000s"]
+        too_long = ["9223372036.854775808s", "-42073166310s", "315575999999s", "315576000001s"]
+
+        for span in held + too_long:
+            outcome = (bool(re.match(pattern, span)), node.call("probe/a/Echo", {"span": span})[0])
+            self.assertEqual(outcome, (True, 200) if span in held else (False, 400), span)
 
     @unittest.skipUnless(shutil.which("npm"), "needs Node and npm")
     def test_a_typed_client_compiles_and_its_mistakes_do_not(self):

@@ -4,8 +4,10 @@
 #include <ratio>
 #include <vector>
 
+#include <absl/numeric/int128.h>
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
+#include <absl/strings/str_format.h>
 #include <absl/strings/str_join.h>
 #include <google/protobuf/descriptor.h>
 
@@ -21,12 +23,15 @@ constexpr char kTimeSchema[] = R"({"type":"string","format":"date-time"})";
 // A time in 64 bits of nanoseconds has these years, and the end of the one before and the start of the next.
 constexpr char kNanosecondTimeSchema[] =
     R"json({"type":"string","format":"date-time","pattern":"^(1677-(09-2[1-9]|09-30|1[0-2])|167[89]|16[89][0-9]|1[7-9][0-9]{2}|2[01][0-9]{2}|22[0-5][0-9]|226[01]|2262-(0[1-3]|04-0|04-1[01]))"})json";
+constexpr uint64_t kSecondsMax = 315'576'000'000;  // of a duration in JSON
+constexpr char kFraction[] = R"((\\.[0-9]{1,9})?)";
 constexpr char kSpecialReals[] = R"({"type":"string","enum":["NaN","Infinity","-Infinity"]})";
 
 // Returns a pattern for the numbers from 0 to `max`.
 std::string DigitsUpTo(uint64_t max) {
   const std::string digits = std::to_string(max);
-  std::string pattern = absl::StrCat("(", digits, "|[0-9]{1,", digits.size() - 1, "}");
+  std::string pattern = "(" + digits;
+  if (digits.size() > 1) absl::StrAppend(&pattern, "|[0-9]{1,", digits.size() - 1, "}");
   for (size_t i = 0; i < digits.size(); ++i) {
     if (digits[i] == '0') continue;
     absl::StrAppend(&pattern, "|", digits.substr(0, i), "[0-", digits[i] - '1', "][0-9]{",
@@ -35,9 +40,41 @@ std::string DigitsUpTo(uint64_t max) {
   return pattern + ")";
 }
 
+std::string DurationSchema(const std::string& pattern) {
+  return absl::StrCat(R"({"type":"string","examples":["1.5s"],"pattern":"^(0|)", pattern, ")$\"}");
+}
+
 std::string DurationSchema() {
-  return absl::StrCat(R"({"type":"string","examples":["1.5s"],"pattern":"^(0|-?)",
-                      DigitsUpTo(315'576'000'000), R"re((\\.[0-9]{1,9})?s)$"})re");
+  return DurationSchema(absl::StrCat("-?", DigitsUpTo(kSecondsMax), kFraction, "s"));
+}
+
+// Returns the alternative of a pattern for `ticks` of `type`, if JSON has a text of its own for them.
+std::string OrExactly(const internal::Schema& type, const char* sign, uint64_t ticks) {
+  const absl::uint128 nanos = absl::uint128(ticks) * type.count * std::nano::den / type.parts;
+  if (nanos / std::nano::den >= kSecondsMax) return "";
+  const std::string fraction = absl::StrFormat("%09d", nanos % std::nano::den);
+  const std::string digits = fraction.substr(0, fraction.find_last_not_of('0') + 1);
+  return absl::StrFormat("|%s%d%ss", sign, nanos / std::nano::den,
+                         digits.empty() ? "" : R"(\\.)" + digits + "0{0,2}");
+}
+
+// Allows the seconds that `type` holds in full, its two ends, and the longest duration, which means
+// "never". A pattern cannot say that a unit such as a minute must divide the value.
+std::string DurationSchema(const internal::Schema& type) {
+  const IntegerRange ticks = RangeOf(type.element->kind);
+  const absl::uint128 seconds = (absl::uint128(ticks.max) + 1) * type.count / type.parts;
+  const auto last = static_cast<uint64_t>(std::clamp<absl::uint128>(seconds, 1, kSecondsMax) - 1);
+  const std::string parts = std::to_string(type.parts);
+  const bool is_decimal = parts.find_last_not_of('0') == 0 && parts[0] == '1' && parts.size() < 10;
+  const size_t digits = parts.size() - 1;
+  const std::string fraction =
+      !is_decimal   ? kFraction
+      : digits == 0 ? R"((\\.0{1,9})?)"
+                    : absl::StrCat(R"((\\.[0-9]{1,)", digits, "}0{0,", 9 - digits, "})?");
+  const auto below = 0 - static_cast<uint64_t>(ticks.min);
+  return DurationSchema(absl::StrCat(below != 0 ? "-?" : "", DigitsUpTo(last), fraction, "s|-?",
+                                     kSecondsMax, kFraction, "s", OrExactly(type, "", ticks.max),
+                                     OrExactly(type, "-", below)));
 }
 
 std::string DigitsSchema(IntegerRange range) {
@@ -211,8 +248,10 @@ std::string JsonSchemas::Of(const internal::JsonShape& shape) {
       return kBytesSchema;
     case kDuration:
     case kTime: {
-      const std::string text = shape.form == kTime ? TimeSchema(schema) : DurationSchema();
-      return schema.element->kind < Kind::kFloat ? text : AnyOf({R"({"type":"number"})", text});
+      if (schema.element->kind < Kind::kFloat)
+        return shape.form == kTime ? TimeSchema(schema) : DurationSchema(schema);
+      return AnyOf(
+          {R"({"type":"number"})", shape.form == kTime ? TimeSchema(schema) : DurationSchema()});
     }
     case kRef:
       return R"({"type":"null"})";
