@@ -94,7 +94,8 @@ bool WindDown::Admits(const ActorNode& top, const ActorNode& actor,
   if (top.stopping()) return IsWithin(SendingActor(), top);
   const Admission admission = admission_.load(std::memory_order_seq_cst);
   const bool follows_up = admission == Admission::kFollowUps;
-  if (follows_up && actor.stash() != nullptr) return true;
+  if (actor.stash() != nullptr && (follows_up || (&actor != &top && AwaitsStashesBelow())))
+    return true;
   if ((follows_up || cause() != Cause::kDismissed) &&
       HasOpenWork(actor, actor.services().clock().Now())) {
     return true;
@@ -106,6 +107,12 @@ bool WindDown::Admits(const ActorNode& top, const ActorNode& actor,
   if (!IsWithin(sender, top)) return false;
   if (sender == &actor) return follows_up;
   return admission != Admission::kDownward || IsWithin(&actor, *sender);
+}
+
+// No other actor can take the stash of a removed routee's descendant.
+bool WindDown::AwaitsStashesBelow() const {
+  return cause() == Cause::kResized &&
+         admission_.load(std::memory_order_seq_cst) != Admission::kDownward;
 }
 
 // --- The tree ---------------------------------------------------------------------------------
@@ -188,7 +195,7 @@ bool WindDown::HasFinished(const ActorNode& actor, Time now) {
   uint64_t posts = 0;
   for (int look = 0; look < 2; ++look) {
     if (owner != nullptr && owner->HasMail()) return false;
-    Activity all{.is_held = HasStashed(actor)};
+    Activity all{.is_held = HasStashed(actor) && (follows_up || is_optional())};
     AddOne(actor, now, &all);
     if (all.runs || !actor.messages().empty()) return false;
     AddDescendants(actor, now, &all);
@@ -198,7 +205,7 @@ bool WindDown::HasFinished(const ActorNode& actor, Time now) {
     const bool gives_up = moves && !follows_up;
     if (gives_up && now - progress_->advanced >= kWindDownFollowUpTime) return true;
     if (all.runs || (all.has_work && !gives_up)) return false;
-    if (all.is_held && (follows_up || is_optional())) return false;
+    if (all.is_held && (follows_up || is_optional() || AwaitsStashesBelow())) return false;
     if (std::exchange(posts, all.posts) != all.posts && look != 0) return false;
   }
   complete_.store(true, std::memory_order_relaxed);
@@ -221,10 +228,8 @@ void WindDown::HandOnStash(ActorNode& actor) {
 bool WindDown::IsOver(Turn& turn, ActorNode& actor) {
   const Time now = turn.worker->ReadClock();
   Advance(actor, now);
-  if (HasFinished(actor, now)) {
-    HandOnStash(actor);
-    return true;
-  }
+  if (admission_.load(std::memory_order_relaxed) != Admission::kFollowUps) HandOnStash(actor);
+  if (HasFinished(actor, now)) return true;
   if (now >= progress_->next_check) {
     progress_->next_check = TimeAfter(now, kActivityTouchEvery);
     progress_->timer.reset(CellTimer::Arm(*turn.worker, progress_->next_check,

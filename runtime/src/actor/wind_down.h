@@ -5,7 +5,7 @@
 // Accepted work may need further messages, so such a tree still admits:
 //   anything, for an actor with work under way (open_work.h)
 //   what the owner of a named actor has accepted, and what an actor sends to its descendants
-//   what other members of the tree send, for kWindDownFamilyTime
+//   what other members of the tree send, and anything for a removed routee's descendant with a stash, for kWindDownFamilyTime
 //   what an actor sends to itself, and anything for an actor with a stash, for kWindDownFollowUpTime
 // Both times begin when the topmost actor has handled the messages that waited at first.
 //
@@ -102,6 +102,7 @@ class WindDown {
 
   static bool IsAdmitted(const ActorNode& actor, const Envelope& envelope);
   bool Admits(const ActorNode& top, const ActorNode& actor, const Envelope& envelope) const;
+  bool AwaitsStashesBelow() const;
   static void AddOne(const ActorNode& actor, Time now, Activity* activity);
   static void AddDescendants(const ActorNode& actor, Time now, Activity* activity);
   void Advance(const ActorNode& actor, Time now);

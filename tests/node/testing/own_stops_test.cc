@@ -227,6 +227,25 @@ TEST_P(OwnStopsTest, TheStashOfARemovedRouteeGoesBackToTheRouter) {
   EXPECT_EQ(tally_.stopped, 1);
 }
 
+TEST_P(OwnStopsTest, ARemovedRouteeAwaitsTheStashOfItsChildForFiveMinutes) {
+  const auto router = system_.SpawnRouter<Worker>("pool", {.size = 3}, &tally_).value();
+  std::vector<Ref<WorkerApi>> children;
+  for (int i = 0; i < 3; ++i) {
+    children.push_back(system_.Find<WorkerApi>(router.Ask(Hire{}).value()).value());
+    children.back().Tell(Held{});
+  }
+
+  ASSERT_THAT(router.Resize(-2), IsOk());
+  system_.RunFor(4min);
+  EXPECT_EQ(children[1].Tell(Open{}), TellResult::kAccepted);
+  system_.RunFor(10s);
+  EXPECT_EQ(tally_.done, 1);
+  EXPECT_EQ(tally_.stopped, 2);
+
+  system_.RunFor(1min);
+  EXPECT_EQ(tally_.stopped, 4);
+}
+
 TEST_P(OwnStopsTest, ASpentRouteeRestartsAndKeepsItsMailbox) {
   const auto router =
       system_
