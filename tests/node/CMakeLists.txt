@@ -95,7 +95,8 @@ if(TARGET quern_node_testing)
   quern_cc_test(NAME quern_slow_store_test SRCS testing/slow_store_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_hot_receiver_test SRCS testing/hot_receiver_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_routes_test SRCS testing/call_order_test.cc testing/foreign_routee_test.cc DEPS quern::node_testing TIMEOUT 120)
-  quern_cc_test(NAME quern_accepted_work_test SRCS testing/accepted_work_test.cc testing/last_handlers_test.cc testing/sender_flush_test.cc
+  quern_cc_test(NAME quern_accepted_work_test SRCS testing/accepted_work_test.cc testing/endless_tells_test.cc testing/last_handlers_test.cc
+                testing/sender_flush_test.cc
                 DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_own_stops_test SRCS testing/moved_work_test.cc testing/own_stops_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_retirement_test SRCS testing/retirement_test.cc DEPS quern::node_testing quern::cluster_proto TIMEOUT 120)

@@ -153,13 +153,8 @@ void Weather::AddStop(const Trouble& stop, const Piece& piece, Exposure& exposur
     exposure.may_be_lost = true;
   const bool is_under_way = piece.answered.value_or(stop.from) >= stop.from;
   if (Hits(stop, piece.node) && is_under_way) exposure.may_fail = true;
-  // An actor ends with its node, and its senders learn that a moment later.
-  if (IsOneOf(stream_.feature, {Feature::kRemoteActor, Feature::kRemoteRouter})) {
-    exposure.may_fail = true;
-    // The stop counts the tells that reach it too late, but cannot see those that are still on their way.
-    const Millis blind_from = (stop.result.ok() ? stop.until : stop.from) - kNewsTime / 10;
-    if (*piece.sent >= blind_from) exposure.may_be_lost = true;
-  }
+  // An actor ends with its node, whose peers refuse its tells before.
+  exposure.may_fail |= IsOneOf(stream_.feature, {Feature::kRemoteActor, Feature::kRemoteRouter});
 }
 
 // Returns true if its handler may wait for longer than a stop or the drain of a datacenter does.

@@ -185,6 +185,7 @@ void ActivationHost::Start(const GrainId& id, Order order, LocalActivations::Cla
   hosted.claim = std::move(claim);
   unregistering_.erase(id);
   const Epoch epoch = order.epoch;
+  if (const auto starts = before_start_.extract(id)) (*starts.mapped())(epoch);
   core_.port->Activate(id, epoch,
                        core_.lifetime->Guard(std::bind_front(&ActivationHost::OnStarted, this, id,
                                                              std::move(order))));
@@ -268,6 +269,22 @@ void ActivationHost::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   UnregisterNext();
 }
 
+void ActivationHost::WhenWanted(const GrainId& id, const Epoch& epoch, Callback wanted) {
+  core_.local->HandOver(id);
+  const auto found = hosted_.find(id);
+  if (found == hosted_.end() || found->second.epoch != epoch) return;
+  if (!found->second.ending.empty()) return (void)core_.After(Duration::zero(), std::move(wanted));
+  found->second.wanted = std::move(wanted);
+}
+
+void ActivationHost::BeforeNextStart(const GrainId& id, std::function<void(const Epoch&)> starts) {
+  const auto own = before_start_[id] = std::make_shared<decltype(starts)>(std::move(starts));
+  core_.After(core_.options.call_timeout, [this, id, own] {
+    const auto found = before_start_.find(id);
+    if (found != before_start_.end() && found->second == own) before_start_.erase(found);
+  });
+}
+
 // The owner would keep the entry of a grain that is not called again, so no end is left out.
 void ActivationHost::UnregisterNext() {
   while (!to_unregister_.empty() && unregistering_.size() < kUnregistersMax) {
@@ -332,6 +349,8 @@ void ActivationHost::OnQuery(const remoting::NodeIdentity&, const v1::Activation
   };
   auto& waiting = found->second.epoch > claimed ? found->second.settling : found->second.ending;
   waiting.push_back(answer);
+  if (Callback& wanted = found->second.wanted; wanted && !found->second.ending.empty())
+    core_.After(Duration::zero(), std::exchange(wanted, nullptr));
   core_.After(core_.options.call_timeout / 2, std::move(answer));
 }
 
@@ -387,6 +406,7 @@ void ActivationHost::Reset() {
     core_.port->Deactivate(id, absl::UnavailableError("this member has left the view"));
   }
   hosted_.clear();
+  before_start_.clear();
   unregistering_.clear();
   to_unregister_.clear();
   ended_.Reset(core_.options.ended_epochs_max);

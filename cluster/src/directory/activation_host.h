@@ -39,6 +39,11 @@ class ActivationHost {
   void OnSurplus(const remoting::NodeIdentity& from, const v1::ReportReply& surplus);
   void OnDeactivated(const GrainId& id, const Epoch& epoch);
 
+  // Posts `wanted` once, when a caller looks for the successor of an activation whose end is not reported.
+  void WhenWanted(const GrainId& id, const Epoch& epoch, std::function<void()> wanted);
+  // Calls `starts` before the grain's next activation on this member, unless that takes long.
+  void BeforeNextStart(const GrainId& id, std::function<void(const Epoch&)> starts);
+
   // Take over an activation of LocalActivations, and its result if it was not active yet.
   void Adopt(const GrainId& id, const Epoch& epoch, bool is_active);
   void OnAdoptedStarted(const GrainId& id, const Epoch& epoch,
@@ -61,6 +66,7 @@ class ActivationHost {
     uint64_t ordered_in = 0;         // view version
     std::vector<Callback> settling;  // run once it is active or gone
     std::vector<Callback> ending;    // run once it is gone
+    Callback wanted;
     LocalActivations::Claim claim;
   };
 
@@ -93,6 +99,7 @@ class ActivationHost {
   DirectoryCore& core_;
   const Forwarders& forwarders_;
   std::unordered_map<GrainId, Hosted, GrainIdHash> hosted_;
+  std::map<GrainId, std::shared_ptr<std::function<void(const Epoch&)>>> before_start_;
   EndedEpochs& ended_ = core_.local->ended();
   FailedActivations failed_;
   // The large reports of this view, by their owner.

@@ -252,6 +252,17 @@ void GrainDirectory::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   QUERN_DCHECK(impl_->core.executor.IsCallerSerialized());
   impl_->host.OnDeactivated(id, epoch);
 }
+void GrainDirectory::KeepWhenWanted(const GrainId& id, const Epoch& ended,
+                                    std::function<void()> report,
+                                    std::function<void(const Epoch&)> starts) {
+  impl_->host.WhenWanted(id, ended, [=, &impl = *impl_] {
+    impl.mover.Keep(id, [=, &impl] {
+      if (impl.host.EpochOf(id) != ended) return;
+      impl.host.BeforeNextStart(id, starts);
+      report();
+    });
+  });
+}
 void GrainDirectory::AnnounceForwarding(const GrainId& id, std::function<void()> done) {
   if (!impl_->host.Hosts(id)) return done();
   impl_->forwarders.Announce(id, HostedEpoch(id), std::move(done));

@@ -98,16 +98,37 @@ const Member* Mover::JoinerFor(const GrainId& id) const {
   return joiners_.contains(host->process_id) && host->process_id != core_.self ? host : nullptr;
 }
 
+void Mover::Announce(const GrainId& id, const remoting::ProcessId& host) {
+  v1::MoveAnnounced move;
+  move.set_view_version(core_.version());
+  ToProto(id, move.mutable_grain());
+  move.set_process_id(ToBytes(host));
+  core_.Send(core_.map.Owner(PartitionOf(id, *core_.view))->peer(), std::move(move));
+}
+
+// The report of the end may take another connection. The answer to a later request shows that the announcement is there.
+void Mover::Keep(const GrainId& id, std::function<void()> done) {
+  const Member* const self = core_.self_member();
+  if (!IsActive(self) || core_.fenced() || !host_.Hosts(id)) return;
+  const PlacementRule rule(core_, id.kind);
+  if (rule.chooser != nullptr || !std::ranges::contains(rule.candidates, self)) return;
+  Announce(id, core_.self);
+  v1::InspectRequest request;
+  request.set_view_version(core_.version());
+  ToProto(id, request.mutable_grain());
+  core_.Call<v1::LocateReply>(
+      core_.map.Owner(PartitionOf(id, *core_.view))->peer(), std::move(request),
+      [=, this](const StatusOr<v1::LocateReply>& reply) {
+        reply.ok() ? done() : (void)core_.After(kPassEvery, [=, this] { Keep(id, done); });
+      });
+}
+
 bool Mover::Consider(const GrainId& id) {
   if (!host_.Hosts(id) || core_.fenced() || core_.frozen || !CanMove(id)) return false;
   if (!IsDrained()) {
     const Member* const joiner = IsActive(core_.self_member()) ? JoinerFor(id) : nullptr;
     if (joiner == nullptr) return false;
-    v1::MoveAnnounced move;
-    move.set_view_version(core_.version());
-    ToProto(id, move.mutable_grain());
-    move.set_process_id(ToBytes(joiner->process_id));
-    core_.Send(core_.map.Owner(PartitionOf(id, *core_.view))->peer(), std::move(move));
+    Announce(id, joiner->process_id);
   }
   core_.port->OnMoving(id);
   const Status why = absl::UnavailableError(id.ToString() + " moves to another node");

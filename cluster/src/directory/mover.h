@@ -23,6 +23,9 @@ class Mover {
 
   // As in GrainDirectory.
   bool CanMove(const GrainId& id) const;
+  // Asks the owner to place the grain's next activation on this member, and calls `done` once the owner has that
+  // request. Does nothing if the grain must go elsewhere.
+  void Keep(const GrainId& id, std::function<void()> done);
 
  private:
   void StartAfter(Duration delay);
@@ -31,6 +34,7 @@ class Mover {
   // Returns true if the grain has been told to end.
   bool Consider(const GrainId& id);
   const Member* JoinerFor(const GrainId& id) const;
+  void Announce(const GrainId& id, const remoting::ProcessId& host);
 
   DirectoryCore& core_;
   const ActivationHost& host_;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "quern/runtime/internal/sender_epochs.h"
+
 namespace quern::cluster {
 namespace {
 
@@ -88,6 +90,30 @@ bool CallerShards::HoldsFrom(const GrainId& id, const remoting::ProcessId& from)
   return Holds(id, [&](const GrainCallPtr& call) { return call->returned || call->from == from; });
 }
 
+void CallerShards::NoteMovingHome(const GrainId& id, uint64_t term) {
+  Shard& shard = Of(id);
+  absl::MutexLock lock(&shard.mutex);
+  const auto waiting = shard.waiting.find(id);
+  if (waiting != shard.waiting.end()) waiting->second.SetMovingTerm(term);
+}
+
+// No activation has the epoch of the own calls. It is below all of the term, so they come after forwarded ones.
+std::set<std::pair<GrainId, Epoch>> CallerShards::ForwardAfter(
+    const std::function<bool(uint64_t)>& has_ended, uint64_t process) {
+  std::set<std::pair<GrainId, Epoch>> addressed;
+  for (Shard& shard : shards_) {
+    absl::MutexLock lock(&shard.mutex);
+    for (auto& [id, line] : shard.waiting) {
+      const uint64_t term = line.moving_term();
+      if (term == 0 || !has_ended(term)) continue;
+      line.SetMovingTerm(0);
+      for (const Epoch& epoch : line.ForwardAllAs({.home_term = term, .counter = process}))
+        addressed.emplace(id, epoch);
+    }
+  }
+  return addressed;
+}
+
 bool CallerShards::HasWaitingTells(const GrainId& id) {
   Shard& shard = Of(id);
   absl::MutexLock lock(&shard.mutex);
@@ -101,6 +127,13 @@ bool CallerShards::IsLocating(const GrainId& id) {
   const auto waiting = shard.waiting.find(id);
   return waiting != shard.waiting.end() && waiting->second.location() == nullptr &&
          waiting->second.parked_as() == 0;
+}
+
+bool CallerShards::IsParked(const GrainId& id) {
+  Shard& shard = Of(id);
+  absl::MutexLock lock(&shard.mutex);
+  const auto waiting = shard.waiting.find(id);
+  return waiting != shard.waiting.end() && waiting->second.parked_as() != 0;
 }
 
 // Begins a new era. The old one is over when every call that holds its pointer has ended.
@@ -131,6 +164,24 @@ void CallerShards::NoteEnded(const GrainId& receiver, const GrainId& sender, con
   absl::MutexLock lock(&shard.mutex);
   const auto waiting = shard.waiting.find(receiver);
   if (waiting != shard.waiting.end()) waiting->second.NoteEnded(sender, epoch);
+}
+
+void CallerShards::Inherit(const std::set<GrainId>& receivers, const GrainId& sender,
+                           const Epoch& ended, const Epoch& successor) {
+  for (const GrainId& receiver : receivers) {
+    Shard& shard = Of(receiver);
+    absl::MutexLock lock(&shard.mutex);
+    NoteTell(shard, sender, receiver);
+    const auto waiting = shard.waiting.find(receiver);
+    if (waiting == shard.waiting.end()) continue;
+    for (const auto& [rank, calls] : waiting->second.calls_by_rank()) {
+      for (const GrainCallPtr& call : calls) {
+        const SenderStamp& stamp = call->message.sender();
+        if (call->IsOwn() && stamp.epoch == ended && stamp.grain == sender)
+          quern::internal::SetSenderEpoch(call->message, successor);
+      }
+    }
+  }
 }
 
 void CallerShards::Stop() {

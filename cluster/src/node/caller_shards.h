@@ -65,9 +65,16 @@ class CallerShards {
   std::function<bool()> EarlierCallsHaveEnded();
   std::vector<quern::internal::UnfinishedWork> WaitingTells();
 
+  // So do these two. `process` is a number that differs between nodes.
+  void NoteMovingHome(const GrainId& id, uint64_t term);
+  std::set<std::pair<GrainId, Epoch>> ForwardAfter(const std::function<bool(uint64_t)>& has_ended,
+                                                   uint64_t process);
+
   bool HasWaitingTells(const GrainId& id);
   // Returns true if calls wait until the grain is located, and not for a busy store.
   bool IsLocating(const GrainId& id);
+  // Returns true if they wait for a busy store.
+  bool IsParked(const GrainId& id);
 
   // Counts the tells among calls that have left their line and are about to fail.
   void CountDropped(const GrainId& id, const WaitingLine::Calls& calls);
@@ -87,6 +94,10 @@ class CallerShards {
   std::vector<GrainId> TakeReceivers(const GrainId& sender);
   // Acts as WaitingLine::NoteEnded(), if the receiver has a line.
   void NoteEnded(const GrainId& receiver, const GrainId& sender, const Epoch& epoch);
+
+  // Makes the calls of an activation that has ended count as the first ones of its successor on this node.
+  void Inherit(const std::set<GrainId>& receivers, const GrainId& sender, const Epoch& ended,
+               const Epoch& successor);
 
   // Fails the calls that wait, and marks each shard as stopped.
   void Stop();

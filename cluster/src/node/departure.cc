@@ -1,9 +1,12 @@
 #include "quern/cluster/internal/departure.h"
 
 #include <algorithm>
+#include <memory>
 
 #include "node/node_context.h"
 #include "quern/cluster/grain_caller.h"
+#include "quern/cluster/protocol_message.h"
+#include "quern/cluster/v1/cluster.pb.h"
 
 namespace quern::cluster::internal {
 namespace {
@@ -59,6 +62,21 @@ void Departure::Release() {
 std::optional<Time> Departure::held_until() const {
   const absl::MutexLock lock(&mutex_);
   return holds_ ? held_until_ : std::nullopt;
+}
+
+// Each open call holds `open`.
+std::function<bool()> Departure::AnnounceStopOfActors(Duration timeout) {
+  const auto open = std::make_shared<int>();
+  const absl::MutexLock lock(&mutex_);
+  if (context_ != nullptr) {
+    context_->scoped_io->Post([&context = *context_, open, timeout] {
+      v1::GrainsGone notice;
+      notice.set_actors_stop(true);
+      for (const remoting::PeerAddress& peer : context.Peers())
+        context.network->CallSystem(peer, Pack(notice), timeout, [open](const auto&) {});
+    });
+  }
+  return [weak = std::weak_ptr(open)] { return weak.expired(); };
 }
 
 void Departure::Attach(NodeContext& context, GrainCaller& caller) {

@@ -205,14 +205,10 @@ bool GracefulLeave::PeersSendElsewhere() {
   const Time now = context_.options.clock->Now();
   if (!quiet_by_.has_value()) {
     quiet_by_ = TimeAfter(now, kLingerMax);
-    const auto notify = [this](const remoting::PeerAddress& peer) {
+    for (const remoting::PeerAddress& peer : context_.Peers()) {
       ++unanswered_notices_;
       context_.network->CallSystem(peer, Pack(v1::GrainsGone()), kLingerMax,
                                    [this](const auto& answer) { OnNoticeAnswered(answer); });
-    };
-    std::ranges::for_each(context_.outsiders, notify);
-    for (const Member& member : context_.view->members) {
-      if (member.process_id != context_.process_id) notify(member.peer());
     }
   }
   const bool is_quiet =

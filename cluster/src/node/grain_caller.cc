@@ -9,6 +9,7 @@
 #include "node/caller_shards.h"
 #include "node/grain_call.h"
 #include "node/line_driver.h"
+#include "node/process_marks.h"
 #include "node/search_gate.h"
 #include "node/waiting_line.h"
 #include "quern/runtime/dead_letter_hold.h"
@@ -96,6 +97,8 @@ class GrainCaller::Impl {
   }
 
   LineDriver& lines() { return *lines_; }
+  remoting::Network& network() { return network_; }
+  ProcessMarks& stopping() { return stopping_; }
   const CallSender& sender() const { return *sender_; }
   CallerShards& shards() { return shards_; }
   LocationCache& locations() { return locations_; }
@@ -219,6 +222,7 @@ class GrainCaller::Impl {
   CallSender* const sender_ = &lines_->sender();
   CallerShards& shards_ = lines_->shards();
   LocationCache& locations_ = sender_->locations();
+  ProcessMarks stopping_;
 };
 
 GrainCaller::GrainCaller(Options options, Locator& locator, remoting::Network& network,
@@ -249,8 +253,15 @@ void GrainCaller::NoteTellToActor(const GrainId& sender, const GrainId& target) 
   impl_->NoteTellToActor(sender, target);
 }
 void GrainCaller::FlushTellsOf(const GrainId& sender, const Epoch& epoch,
-                               std::function<void()> done) {
-  impl_->lines().FlushTellsOf(sender, epoch, std::move(done));
+                               std::function<void()> done, OnStuck on_stuck) {
+  impl_->lines().FlushTellsOf(sender, epoch, std::move(done), std::move(on_stuck));
+}
+void GrainCaller::NoteMovingHome(const GrainId& id, uint64_t term) {
+  impl_->shards().NoteMovingHome(id, term);
+}
+std::set<std::pair<GrainId, Epoch>> GrainCaller::ForwardAfter(
+    const std::function<bool(uint64_t term)>& has_ended) {
+  return impl_->shards().ForwardAfter(has_ended, NumberOf(impl_->network().identity().process_id));
 }
 bool GrainCaller::HasWaiting(const GrainId& id) { return impl_->shards().HasWaiting(id); }
 bool GrainCaller::HoldsUpTerm(const GrainId& id, uint64_t term) {
@@ -275,6 +286,12 @@ void GrainCaller::OnRemoved(const remoting::ProcessId& process) {
 }
 void GrainCaller::OnGrainsGone(const remoting::ProcessId& process) {
   impl_->locations().RetireProcess(process);
+}
+void GrainCaller::OnActorsStop(const remoting::ProcessId& process) {
+  impl_->stopping().Add(process);
+}
+bool GrainCaller::StopsActors(const remoting::ProcessId& process) const {
+  return impl_->stopping().Contains(process);
 }
 void GrainCaller::OnTermEnded(uint64_t term) { impl_->locations().RetireTerm(term); }
 std::function<bool()> GrainCaller::EarlierCallsHaveEnded() {

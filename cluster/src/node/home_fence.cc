@@ -298,6 +298,18 @@ bool HomeFence::OnMessage(const remoting::NodeIdentity& from, const remoting::Sy
   return true;
 }
 
+// That is safe only before the first answer, because each node of the new holder must know of them.
+void HomeFence::ForwardWaitingTells(uint64_t term) {
+  const uint64_t base = extension().BaseTermOf(term);
+  const uint64_t answered = asked_[base];
+  if (term <= answered) return;
+  asked_[base] = term;
+  const auto has_ended = [&](uint64_t its) {
+    return extension().BaseTermOf(its) == base && answered <= its && its < term;
+  };
+  for (const auto& [id, epoch] : caller_->ForwardAfter(has_ended)) Announce(id, epoch);
+}
+
 remoting::SystemBody HomeFence::Answer(uint64_t term, bool with_bars) {
   v1::ForwardersReply reply;
   reply.set_is_new(!HasFloors());
@@ -309,7 +321,10 @@ remoting::SystemBody HomeFence::Answer(uint64_t term, bool with_bars) {
     forwarded->set_grain(StableHash(id, 0));
     ToProto(epoch, forwarded->mutable_epoch());
   };
-  if (term != 0 && directory_ != nullptr) directory_->ForEachAnnounced(add);
+  if (term != 0 && directory_ != nullptr) {
+    ForwardWaitingTells(term);
+    directory_->ForEachAnnounced(add);
+  }
   const absl::MutexLock lock(&mutex_);
   for (const auto& [base, floor] : floors_) reply.add_floors(floor);
   return Pack(reply);

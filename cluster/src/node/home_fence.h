@@ -30,6 +30,7 @@
 
 #include "node/forwarder_bars.h"
 #include "node/node_context.h"
+#include "quern/cluster/grain_caller.h"
 #include "quern/cluster/grain_directory.h"
 #include "quern/cluster/node_extension.h"
 
@@ -40,8 +41,9 @@ class HomeFence {
   using Located = std::function<void(StatusOr<Location>)>;
 
   // `directory` may be null before the join and after the end.
-  HomeFence(NodeContext& context, const std::unique_ptr<GrainDirectory>& directory)
-      : context_(context), directory_(directory) {}
+  HomeFence(NodeContext& context, const std::unique_ptr<GrainDirectory>& directory,
+            const std::unique_ptr<GrainCaller>& caller)
+      : context_(context), directory_(directory), caller_(caller) {}
 
   // Returns a function that passes a location in this cluster on to `done`, with the forwarders in former holders
   // of its home.
@@ -108,12 +110,15 @@ class HomeFence {
   void AskMembers(const RoundPtr& round, const View& view, Duration timeout, const Answered& done);
   void End(const RoundPtr& round);
   Location WithNamed(const GrainId& id, Location location);
+  void ForwardWaitingTells(uint64_t term);
   remoting::SystemBody Answer(uint64_t term, bool with_bars);
 
   NodeContext& context_;
   const std::unique_ptr<GrainDirectory>& directory_;
+  const std::unique_ptr<GrainCaller>& caller_;
   std::map<uint64_t, Roll> rolls_;       // by term, until it is settled
   std::map<uint64_t, uint64_t> sealed_;  // the floors that all members have, by base term
+  std::map<uint64_t, uint64_t> asked_;   // the latest terms of ForwardersRequests, likewise
   ForwarderBars bars_{[this](uint64_t term) { return extension().BaseTermOf(term); }};
   bool fetches_ = false;
   bool is_first_ = false;  // no member had the floors

@@ -334,8 +334,9 @@ void InboundMessages::Deliver(const remoting::NodeIdentity& from, const remoting
     return FailAsOvertaken(wire.grain, message);
   if (MayBeFromFormerHolder(context_.options, from, wire, message) &&
       context_.options.extension->IsSuperseded(wire.sender.epoch.home_term)) {
-    return std::move(message).Fail(WithReason(
-        absl::AbortedError("the home of its sender has moved since"), Reason::kStaleEpoch));
+    const std::string text =
+        "the home of its sender " + message.sender().grain.ToString() + " has moved since";
+    return std::move(message).Fail(WithReason(absl::AbortedError(text), Reason::kStaleEpoch));
   }
   if (wire.grain.kind.empty()) {
     inbox_->DeliverToActor(SplitActorPath(wire.actor_path).path, std::move(message));

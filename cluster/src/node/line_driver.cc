@@ -64,8 +64,8 @@ void LineDriver::Flush(const GrainId& id, const Epoch& addressed, Flushed done) 
   flushes_.SendOn(id, std::move(marker), route ? &*route : nullptr);
 }
 
-void LineDriver::FlushTellsOf(const GrainId& sender, const Epoch& epoch,
-                              std::function<void()> done) {
+void LineDriver::FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done,
+                              GrainCaller::OnStuck on_stuck) {
   const std::vector<GrainId> receivers = shards_.TakeReceivers(sender);
   if (receivers.empty()) return done();
   const std::shared_ptr<CallerShards> shards(shared_from_this(), &shards_);
@@ -73,7 +73,17 @@ void LineDriver::FlushTellsOf(const GrainId& sender, const Epoch& epoch,
     WithLine(id, [&](WaitingLine& line) { line.SetLocation(location); });
   };
   const SenderFlush::Parts parts{executor_, clock_, *flusher_, options_, shards, send_line};
-  const auto flush = std::make_shared<SenderFlush>(parts, receivers, std::move(done));
+  const auto once = [open = std::make_shared<decltype(done)>(std::move(done))] {
+    if (*open) std::exchange(*open, nullptr)();
+  };
+  const auto offer = [sender, epoch, once, weak = parts.shards,
+                      on_stuck = std::move(on_stuck)](const std::set<GrainId>& stuck) {
+    const auto inherit = [=](const Epoch& successor) {
+      if (const auto alive = weak.lock()) alive->Inherit(stuck, sender, epoch, successor);
+    };
+    on_stuck({sender, epoch, once, inherit});
+  };
+  const auto flush = std::make_shared<SenderFlush>(parts, receivers, once, offer);
   flush->Limit();
   for (const GrainId& receiver : receivers) {
     const Flushed count = [flush, receiver, sender, epoch, weak = parts.shards](const Location&) {

@@ -34,7 +34,8 @@ class LineDriver : public std::enable_shared_from_this<LineDriver> {
 
   // These three act as those of GrainCaller.
   void Flush(const GrainId& id, const Epoch& addressed, Flushed done);
-  void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done);
+  void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done,
+                    GrainCaller::OnStuck on_stuck);
   void Stop();
 
   // Queues a call. The first call in the line has the grain located. It also revokes direct delivery

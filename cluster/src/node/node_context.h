@@ -10,6 +10,7 @@
 #include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include <absl/synchronization/mutex.h>
 
@@ -41,6 +42,15 @@ struct NodeContext {
     const absl::MutexLock lock(&view_mutex);
     const Member* const found = view == nullptr ? nullptr : view->Find(member);
     return found == nullptr ? std::nullopt : std::optional(found->protocol_max);
+  }
+
+  // Returns the other members and the outsiders.
+  std::vector<remoting::PeerAddress> Peers() const {
+    std::vector<remoting::PeerAddress> peers(outsiders.begin(), outsiders.end());
+    for (const Member& member : view->members) {
+      if (member.process_id != process_id) peers.push_back(member.peer());
+    }
+    return peers;
   }
 
   const NodeOptions options;

@@ -435,7 +435,11 @@ void NodeImpl::OnDeactivated(const GrainId& id, const Epoch& epoch) {
   leave_->OnDeactivated();
   const bool is_stale = context_.fence.IsUp() || !relocator_->HasLeaseOf(epoch.home_term);
   if (is_stale) return ReportEnd(id, epoch);
-  caller_->FlushTellsOf(id, epoch, [this, id, epoch] { ReportEnd(id, epoch); });
+  const auto keep = [this](const GrainCaller::StuckSender& stuck) {
+    if (directory_ != nullptr)
+      directory_->KeepWhenWanted(stuck.id, stuck.epoch, stuck.done, stuck.inherit);
+  };
+  caller_->FlushTellsOf(id, epoch, [this, id, epoch] { ReportEnd(id, epoch); }, keep);
 }
 
 void NodeImpl::ReportEnd(const GrainId& id, const Epoch& epoch) {

@@ -122,6 +122,9 @@ class NodeImpl : public Node,
     return caller_->HoldsUpTerm(id, term);
   }
   std::set<std::string> AskersOf(const GrainId& id) override { return caller_->AskersOf(id); }
+  void NoteMovingHome(const GrainId& id, uint64_t term) override {
+    caller_->NoteMovingHome(id, term);
+  }
   std::vector<ActivationInfo> Unreported() const override {
     return directory_ == nullptr ? std::vector<ActivationInfo>() : directory_->hosted();
   }
@@ -235,7 +238,7 @@ class NodeImpl : public Node,
   std::unique_ptr<MemberRouter> router_;  // thread-safe
   std::unique_ptr<ProtocolPort> protocol_port_;
   std::unique_ptr<GrainDirectory> directory_;
-  HomeFence home_fence_{context_, directory_};
+  HomeFence home_fence_{context_, directory_, caller_};
   std::unique_ptr<Relocator> relocator_;
   std::unique_ptr<NodeLocks> locks_;
   std::optional<Retirement> retirement_;

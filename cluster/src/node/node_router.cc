@@ -5,6 +5,7 @@
 #include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/internal/reused_memory.h"
 #include "quern/runtime/internal/short_text.h"
+#include "quern/runtime/internal/unfinished_work.h"
 
 namespace quern::cluster {
 namespace {
@@ -59,6 +60,11 @@ TellResult NodeRouter::RouteActor(const std::string& text, RemoteMessage message
   }
   const ActorAddress* const address = &last->parsed;
   if (!quern::internal::IsSameBytes(address->peer.process_id, context_.process_id)) {
+    if (caller_.StopsActors(address->peer.process_id) && quern::internal::IsTellOfProgram(message))
+        [[unlikely]] {
+      std::move(message).Fail(absl::UnavailableError("call " + address->path + ": its node stops"));
+      return TellResult::kUnreachable;
+    }
     if (const GrainId& sender = message.sender().grain;
         !sender.kind.empty() && !message.expects_reply()) {
       last->target.kind.assign(1, kActorTargetMark).append(message.kind());

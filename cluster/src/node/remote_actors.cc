@@ -1,9 +1,10 @@
 #include "node/remote_actors.h"
 
-#include <cstring>
 #include <string>
 #include <utility>
 #include <vector>
+
+#include "node/process_marks.h"
 
 namespace quern::cluster {
 namespace {
@@ -17,12 +18,6 @@ constexpr Duration kAnswerTimeout = std::chrono::seconds(5);
 // waits for a report that is not sent any more.
 constexpr Duration kLostAfter = std::chrono::seconds(10);
 constexpr Duration kForgottenAfter = std::chrono::seconds(30);
-
-uint64_t NumberOf(const remoting::ProcessId& process) {
-  uint64_t number = 0;
-  std::memcpy(&number, process.data(), sizeof number);
-  return number;
-}
 
 }  // namespace
 

@@ -171,6 +171,8 @@ bool TakeNotice(const remoting::NodeIdentity& from, const remoting::SystemBody& 
   if (from.role != remoting::NodeRole::kNode) return false;
   if (body.type == v1::GrainsGone::descriptor()->full_name()) {
     caller.OnGrainsGone(from.process_id);
+    if (Unpack<v1::GrainsGone>(body).value_or(v1::GrainsGone()).actors_stop())
+      caller.OnActorsStop(from.process_id);
     v1::GrainsGone answer;
     answer.set_claims_replies(true);
     if (reply) reply(Pack(answer));

@@ -83,6 +83,27 @@ std::vector<GrainCallPtr> WaitingLine::TakeForEncoding() {
   return taken;
 }
 
+std::set<Epoch> WaitingLine::ForwardAllAs(const Epoch& own) {
+  std::set<Epoch> addressed;
+  std::set<std::pair<GrainId, Epoch>> senders;
+  const size_t size = size_;
+  for (GrainCallPtr& call : TakeAll()) {
+    const SenderStamp& sender = call->message.sender();
+    const bool is_new = !HasEnded(sender) || call->rank.addressed.IsZero();
+    if (sender.epoch.home_term != 0 && call->IsOwn() && is_new) {
+      call->rank = {.addressed = own};
+      senders.emplace(sender.grain, sender.epoch);
+    }
+    if (sender.epoch.home_term != 0 && !call->rank.addressed.IsZero())
+      addressed.insert(call->rank.addressed);
+    calls_[call->rank].push_back(std::move(call));
+  }
+  size_ = size;
+  ended_.merge(senders);
+  NoteFlushed();
+  return addressed;
+}
+
 void WaitingLine::AddRoute(const Location& location) {
   if (!location.is_local) routes_.try_emplace(location.epoch, Route{location});
 }

@@ -66,6 +66,13 @@ class WaitingLine {
     return !ended_.empty() && ended_.contains({sender.grain, sender.epoch});
   }
 
+  // Returns the term in which the grain's home leaves this datacenter, or 0.
+  uint64_t moving_term() const { return moving_term_; }
+  void SetMovingTerm(uint64_t term) { moving_term_ = term; }
+  // Treats the calls of global grains as forwarded ones whose senders are flushed. Those of this node count as
+  // addressed to `own`. Returns the activations that they are addressed to.
+  std::set<Epoch> ForwardAllAs(const Epoch& own);
+
   // ---- Routes
 
   // Returns null while the grain is being located.
@@ -147,6 +154,7 @@ class WaitingLine {
   std::set<Epoch> flushed_;
   std::vector<Marker> markers_;
   uint64_t parked_as_ = 0;
+  uint64_t moving_term_ = 0;
   bool told_ = false;
   bool lacks_room_ = false;
   bool is_encoding_ = false;

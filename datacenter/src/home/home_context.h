@@ -50,6 +50,8 @@ class HomePort {
   virtual size_t EndGrainsBeforeShards(uint64_t term, const Status& why, bool /*is_first*/) {
     return EndGrains(term, why);
   }
+  // Returns true if the tells of an activation that has ended may not have arrived.
+  virtual bool AwaitsTells(uint64_t /*term*/) const { return false; }
   // Cancels the asks and sleeps of their handlers.
   virtual void CancelGrains(uint64_t /*term*/) {}
 

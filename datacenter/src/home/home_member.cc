@@ -14,6 +14,8 @@ namespace {
 // Each look for the grains of a term visits all activations, so the pauses grow.
 constexpr support::Backoff kEndBackoff(std::chrono::milliseconds(5),
                                        std::chrono::milliseconds(500));
+// A moving home waits this long for the tells of its last grains.
+constexpr Duration kLastTellsTimeout = std::chrono::seconds(1);
 // A node that has no lease asks so many times more often.
 constexpr int kHurry = 8;
 
@@ -183,7 +185,7 @@ void HomeMember::Fence(uint64_t term) {
 // Last handlers may ask other grains of the home, and set reminders and wake-up entries. So no member fences the
 // term or ends its shards before all have had no other grain. The grains are counted again behind the fence,
 // because an owner may have placed one meanwhile.
-void HomeMember::EndGrains(const HomeInfo& home, int looks) {
+void HomeMember::EndGrains(const HomeInfo& home, int looks, Time tells_until) {
   const Status why = WithReason(
       absl::AbortedError("the home " + home.name + " moves to another datacenter"), Reason::kMoved);
   if (sparing_.contains(home.term)) {
@@ -192,6 +194,14 @@ void HomeMember::EndGrains(const HomeInfo& home, int looks) {
       AskSoon();
     }
   } else if (context_.port.EndGrains(home.term, why) == 0) {
+    // Other datacenters refuse the tells of a term that has ended, except those that have waited for the move itself.
+    const Time now = context_.clock.Now();
+    tells_until = std::min(tells_until, TimeAfter(now, kLastTellsTimeout));
+    if (now < tells_until && context_.port.AwaitsTells(home.term)) {
+      context_.executor->PostAfter(kLastTellsTimeout / 50,
+                                   [=, this] { EndGrains(home, looks, tells_until); });
+      return;
+    }
     Fence(home.term);
     if (context_.port.EndGrains(home.term, why) == 0) {
       ending_.erase(home.term);

@@ -61,7 +61,7 @@ class HomeMember {
   void OnEra(const Era& before);
   void OnTenure(const HomeInfo* before, const HomeInfo& now);
   void Fence(uint64_t term);
-  void EndGrains(const HomeInfo& home, int looks = 0);
+  void EndGrains(const HomeInfo& home, int looks = 0, Time tells_until = kNever);
   void Flush(const HomeInfo& home);
 
   HomeContext& context_;

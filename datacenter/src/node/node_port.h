@@ -100,6 +100,13 @@ class NodePort final : public HomePort {
     return count;
   }
 
+  bool AwaitsTells(uint64_t term) const override {
+    return node_ != nullptr &&
+           std::ranges::any_of(node_->Unreported(), [term](const ActivationInfo& activation) {
+             return activation.epoch.home_term == term;
+           });
+  }
+
   void CancelGrains(uint64_t term) override {
     bool warned = false;
     for (const ActivationInfo& activation : system_.network_port().Activations()) {

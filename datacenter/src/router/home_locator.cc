@@ -117,6 +117,7 @@ void HomeLocator::OnHome(const SearchPtr& search, const GrainHome& place) {
     if (is_here && place.home->moving && search->id.kind == quern::internal::kHomeShardKind) {
       return AskIfActive(search);
     }
+    if (is_here && place.home->moving) node_.NoteMovingHome(search->id, place.home->term);
     const bool may_serve =
         is_here ? homes_.member().ServesLastHandlers(place.home->term) : place.home->moving;
     if (may_serve && HoldsUp(search, *place.home)) return AskForLastHandler(search, place);

@@ -109,6 +109,9 @@ void AcceptedWork::Finish(Duration budget) {
 void AcceptedWork::StopActors() {
   const Time now = options_.clock.Now();
   const Time until = departure_.held_until().value_or(now);
+  const Duration patience = std::min(kStopNoticeWait, (until - now) / 4);
+  const auto has_arrived = departure_.AnnounceStopOfActors(patience);
+  while (!has_arrived() && options_.clock.Now() - now < patience) options_.pause(kWorkLookEvery);
   Settle(TimeAfter(now, (until - now) / 2));
   AwaitMoves(TimeAfter(now, std::min((until - now) / 4 * 3, options_.handler_timeout)));
   NoteLeft(Place::kActor);

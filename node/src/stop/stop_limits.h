@@ -19,6 +19,8 @@ inline constexpr Duration kStopOutboxWaitMax = std::chrono::seconds(1);
 inline constexpr Duration kStopMovableWait = std::chrono::milliseconds(500);
 // A stop waits at least this long for the last handler of a grain, before the node begins to leave.
 inline constexpr Duration kStopLastHandlerWait = std::chrono::milliseconds(500);
+// Before its actors stop, a node waits this long for its peers to refuse further tells to them.
+inline constexpr Duration kStopNoticeWait = std::chrono::milliseconds(500);
 // A stop follows the messages that accepted work causes for this many rounds at a time.
 inline constexpr int kStopRoundsMax = 8;
 // Further rounds may begin for an eighth of the budget, up to this time, or for a longer stop_handler_timeout.

@@ -146,6 +146,10 @@ bool internal::HasHeardFromSuccessor(const RemoteMessage& message) {
          ServicesOf(message.get()).sender_epochs().HighestHeard(from.grain) > from.epoch;
 }
 
+void internal::SetSenderEpoch(RemoteMessage& message, const Epoch& epoch) {
+  message.get()->extra->sender.epoch = epoch;
+}
+
 void internal::FenceAtDelivery(RemoteMessage& message) {
   EnvelopeExtra& extra = *message.get()->extra;
   extra.is_fenced = !extra.sender.grain.kind.empty() && !extra.sender.epoch.IsZero();

@@ -262,14 +262,17 @@ struct SlowToStop : Actor<SweeperApi> {
   void OnStop(Context& context) { context.Sleep(500ms).IgnoreError(); }
 };
 
-TEST_F(MovedWorkTest, TellsOfAnotherNodeForAnActorThatHasStoppedFailTheStop) {
-  ASSERT_THAT(cluster_.system(1).Spawn<SlowToStop>("sweeper"), IsOk());
-  const auto sweeper = cluster_.system(0).Find<SweeperApi>("//node-1/sweeper").value();
+TEST(SlowLinkStopTest, TellsThatArriveAfterTheActorsHaveStoppedFailTheStop) {
+  swept = 0;
+  testing::TestCluster cluster({.nodes = 2, .datacenters = {"eu", "us"}});
+  ASSERT_THAT(cluster.system(1).Spawn<SlowToStop>("sweeper"), IsOk());
+  const auto sweeper = cluster.system(2).Find<SweeperApi>("//eu/node-1/sweeper").value();
   int accepted = 0;
-  const auto pacer = cluster_.system(0).Spawn<Pacer>("pacer", sweeper, &accepted).value();
-  cluster_.RunFor(1s);
+  const auto pacer = cluster.system(2).Spawn<Pacer>("pacer", sweeper, &accepted).value();
+  cluster.SetRoundTrip("eu", "us", 900ms);
+  cluster.RunFor(2s);
 
-  const Status stopped = cluster_.Stop(1);
+  const Status stopped = cluster.Stop(1);
   ASSERT_THAT(pacer.StopAndWait(1s), IsOk());
 
   ASSERT_GT(accepted, swept);

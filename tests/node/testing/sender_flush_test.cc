@@ -1,6 +1,7 @@
 // The tells of a grain that ends arrive before those of its next activation.
 
 #include <chrono>
+#include <functional>
 #include <map>
 #include <string>
 #include <tuple>
@@ -9,7 +10,6 @@
 #include <gtest/gtest.h>
 
 #include "quern/quern.h"
-#include "quern/runtime/fiber_group.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/test_cluster.h"
 
@@ -158,28 +158,59 @@ struct LateSink : Sink {
   const bool* may_activate;
 };
 
-// The parameter is the node of the receiver. The first activation of the sender is on node 0.
-class LateTellTest : public ::testing::TestWithParam<int> {};
-INSTANTIATE_TEST_SUITE_P(Receiver, LateTellTest, ::testing::Values(0, 2));
+// The parameters are the node of the receiver, and the node that calls the sender again. The first activation of the
+// sender is on node 0.
+class LateTellTest : public ::testing::TestWithParam<std::tuple<int, int>> {
+ protected:
+  LateTellTest() {
+    cluster_.system(0).Grain<RelayApi>("a").Tell(Number{"a", 1});
+    cluster_.RunFor(5s);
+  }
 
-TEST_P(LateTellTest, ATellThatWasGivenUpNeverFollowsOneOfTheNextActivation) {
-  std::map<std::string, std::string> seen;
-  bool may_activate = false;
-  const auto configure = [&](int node, ClusterNodeOptions& options) {
-    options.kinds = {KindOf<Relay>({.placement = {.strategy = PlacementStrategy::kLocal}}, &seen)};
-    if (node == GetParam()) options.kinds.push_back(KindOf<LateSink>({}, &seen, &may_activate));
-  };
-  TestCluster cluster({.configure = configure});
-  cluster.system(0).Grain<RelayApi>("a").Tell(Number{"a", 1});
-  cluster.system(0).Grain<RelayApi>("alone").Tell(Number{"alone", 1});
-  cluster.RunFor(15s);
+  void Configure(int node, ClusterNodeOptions& options) {
+    options.kinds = {KindOf<Relay>({.placement = {.strategy = PlacementStrategy::kLocal}}, &seen_)};
+    if (node == std::get<0>(GetParam()))
+      options.kinds.push_back(KindOf<LateSink>({}, &seen_, &may_activate_));
+  }
+  Ref<RelayApi> Sender() { return cluster_.system(std::get<1>(GetParam())).Grain<RelayApi>("a"); }
 
-  may_activate = true;
-  cluster.system(1).Grain<RelayApi>("a").Tell(Number{"a", 2});
-  cluster.RunFor(10s);
+  std::map<std::string, std::string> seen_;
+  bool may_activate_ = false;
+  TestCluster cluster_{{.configure = std::bind_front(&LateTellTest::Configure, this)}};
+};
+INSTANTIATE_TEST_SUITE_P(Nodes, LateTellTest,
+                         ::testing::Combine(::testing::Values(0, 2), ::testing::Range(0, 3)));
 
-  EXPECT_THAT(seen["a"], ::testing::EndsWith("got 2"));
-  EXPECT_EQ(seen["alone"], " sent 1 got 1");
+TEST_P(LateTellTest, AReceiverThatCannotStartLosesNoTellAndDoesNotStopItsSender) {
+  for (const int number : {2, 3}) {
+    EXPECT_THAT(Sender().Ask(Number{"a", number}, {.timeout = 200ms}), IsOk());
+    cluster_.RunFor(5s);
+  }
+
+  may_activate_ = true;
+  Sender().Tell(Number{"a", 4});
+  cluster_.RunFor(10s);
+
+  EXPECT_THAT(seen_["a"], ::testing::ContainsRegex("got 1.* got 2.* got 3.* got 4"));
+}
+
+TEST_P(LateTellTest, ASenderOnADrainedNodeWaitsForItsTells) {
+  cluster_.Drain(0, 1s).IgnoreError();  // the sender holds it up
+  Sender().Tell(Number{"a", 2});
+  cluster_.RunFor(5s);
+
+  may_activate_ = true;
+  if (std::get<0>(GetParam()) == 0)
+    cluster_.Undrain(0).IgnoreError();  // it alone hosts the receiver
+  cluster_.RunFor(10s);
+
+  EXPECT_THAT(seen_["a"], ::testing::ContainsRegex("got 1.* got 2"));
+}
+
+TEST_P(LateTellTest, ASenderContinuesIfItsReceiverNeverStarts) {
+  cluster_.RunFor(1min);
+
+  EXPECT_THAT(Sender().Ask(Number{"a", 2}, {.timeout = 200ms}), IsOk());
 }
 
 }  // namespace quern::sender_flush

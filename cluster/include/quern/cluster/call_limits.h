@@ -23,7 +23,8 @@ inline constexpr int kCallRedirectsMax = 3;
 inline constexpr Duration kTellPatience = std::chrono::seconds(30);
 
 // Time for which the next activation of a grain waits for a receiver of its former tells that does not become
-// active. They then wait in its mailbox. It waits one lease for a slow node or network.
+// active. They then wait in its mailbox, or on the sender's node, which keeps the sender. It waits one lease for a
+// slow node or network.
 inline constexpr Duration kSenderFlushTimeout = std::chrono::seconds(2);
 
 // Pairs of a grain and the receiver of its tells that a node remembers for that, at least.

@@ -144,9 +144,27 @@ class GrainCaller {
   using Flushed = std::function<void(const Location& reached)>;
   void Flush(const GrainId& id, const Epoch& addressed, Flushed done);
 
-  // Calls `done` once the tells of an activation that has ended here have reached their receivers, or
-  // after `sender_flush`. It may do so at once. Executor only.
-  void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done);
+  // An activation that has ended, whose remaining tells wait here for receivers that do not start. Its successor
+  // need not wait for them if it begins on this node.
+  struct StuckSender {
+    GrainId id;
+    Epoch epoch;
+    std::function<void()> done;  // that of FlushTellsOf(), which runs only once
+    std::function<void(const Epoch& successor)> inherit;  // must precede the start of the successor
+  };
+  using OnStuck = std::function<void(const StuckSender&)>;
+
+  // Calls `done` once the tells of an activation that has ended here have reached their receivers, or are given
+  // up. It may do so at once, and may call `on_stuck` before. Executor only.
+  void FlushTellsOf(const GrainId& sender, const Epoch& epoch, std::function<void()> done,
+                    OnStuck on_stuck);
+
+  // Notes that the calls which wait for a grain have found its home leaving this datacenter. Thread-safe.
+  void NoteMovingHome(const GrainId& id, uint64_t term);
+  // Lets such calls follow the terms that have ended. This node must be announced as the forwarder of each
+  // activation that it returns. Executor only.
+  std::set<std::pair<GrainId, Epoch>> ForwardAfter(
+      const std::function<bool(uint64_t term)>& has_ended);
 
   // Includes a remote actor in that. `target` has "@" and the actor's kind, and its address. Thread-safe.
   void NoteTellToActor(const GrainId& sender, const GrainId& target);
@@ -174,6 +192,10 @@ class GrainCaller {
   void OnGrainsGone(const remoting::ProcessId& process);
   // Likewise for the grains of a term that has ended. Thread-safe.
   void OnTermEnded(uint64_t term);
+
+  // Notes that a process is about to stop its actors. That is remembered as in a cache. Thread-safe.
+  void OnActorsStop(const remoting::ProcessId& process);
+  bool StopsActors(const remoting::ProcessId& process) const;
 
   // Returns a function that tells whether every call in progress now has ended. Thread-safe.
   std::function<bool()> EarlierCallsHaveEnded();

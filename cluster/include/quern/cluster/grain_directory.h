@@ -226,6 +226,12 @@ class GrainDirectory {
   // Returns the epoch of the grain's activation here, until OnDeactivated(); otherwise zero.
   Epoch HostedEpoch(const GrainId& id) const;
 
+  // For an activation that has ended: once a caller looks for the grain, has it placed on this member again, and calls
+  // `report`, which must report the end. `starts` then gets the next epoch before that activation begins. Does
+  // nothing if the grain must go elsewhere.
+  void KeepWhenWanted(const GrainId& id, const Epoch& ended, std::function<void()> report,
+                      std::function<void(const Epoch&)> starts);
+
   // Announces that messages for the grain wait here, so that callers which locate its next activation
   // get this one as Location::previous. Call OnDeactivated() when `done` runs: the owner then has the announcement.
   void AnnounceForwarding(const GrainId& id, std::function<void()> done = [] {});

@@ -62,6 +62,7 @@ class NodeInterior {
   // Act as those of GrainCaller.
   virtual bool HoldsUpTerm(const GrainId& id, uint64_t term) = 0;
   virtual std::set<std::string> AskersOf(const GrainId& id) = 0;
+  virtual void NoteMovingHome(const GrainId& id, uint64_t term) = 0;
 
   // Returns the activations whose ends are not reported. One that has ended stays until its tells have arrived.
   virtual std::vector<ActivationInfo> Unreported() const = 0;

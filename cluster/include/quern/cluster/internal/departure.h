@@ -54,6 +54,9 @@ class Departure final : public SystemService {
   void Release();
   // Returns the end of that wait on the node's clock, once it has begun.
   std::optional<Time> held_until() const;
+  // Has all peers refuse further tells to the actors here. Returns a function that is true once each has
+  // answered, or was silent for `timeout`.
+  std::function<bool()> AnnounceStopOfActors(Duration timeout);
   // Returns the tells that peers had not confirmed when the leave ended.
   uint64_t unconfirmed_tells() const { return unconfirmed_tells_; }
 

@@ -5,6 +5,7 @@
 #define QUERN_RUNTIME_INTERNAL_SENDER_EPOCHS_H_
 
 namespace quern {
+struct Epoch;
 class RemoteMessage;
 class System;
 }  // namespace quern
@@ -17,6 +18,9 @@ void ForgetSenderEpochs(System& system);
 // Returns true if a later activation of the grain that has sent this message has reached the message's System
 // over the network.
 bool HasHeardFromSuccessor(const RemoteMessage& message);
+
+// Makes a message that has not left its System count as one of another activation of its sender. Owner only.
+void SetSenderEpoch(RemoteMessage& message, const Epoch& epoch);
 
 }  // namespace quern::internal
 
