@@ -168,6 +168,19 @@ void CheckHandlers(LocalNode& node, const std::vector<WaitingHandler>& waits,
   }
 }
 
+// A burst is no problem, and its callers retry.
+void CheckOverload(const MetricsSnapshot& metrics, const Problems& problems) {
+  constexpr double kLastingSeconds = 5;
+  for (const Metric& metric : metrics.metrics) {
+    if (metric.name != "quern_overload_seconds" || metric.value < kLastingSeconds) continue;
+    problems.Add(
+        kWarning, "overloaded",
+        StrCat("it has refused asks that would be late for ", static_cast<int64_t>(metric.value),
+               " s, such as those to ", metric.label_value),
+        "See what is busy with: quern top. Spread that work over more grains or nodes.");
+  }
+}
+
 void CheckDeadLetters(LocalNode& node, const Problems& problems) {
   std::vector<DeadLetter> letters = node.system.RecentDeadLetters();
   const Time now = node.system.clock().Now();
@@ -331,6 +344,7 @@ void AddProblemsOfNode(LocalNode& node, const MetricsSnapshot& metrics,
   AddTopicProblems(node, overview);
   CheckDescriptors(problems);
   CheckMemory(metrics, problems);
+  CheckOverload(metrics, problems);
   CheckHandlers(node, waits, problems);
   CheckDeadLetters(node, problems);
   CheckTimeline(node, problems);

@@ -6,6 +6,8 @@
 
 #include "cell/dead_letters.h"
 #include "cell/mailbox_extras.h"
+#include "cell/overload_watch.h"
+#include "cell/services.h"
 #include "messaging/ask_outcome.h"
 #include "quern/runtime/internal/cause.h"
 #include "scheduler/mailbox.h"
@@ -279,6 +281,9 @@ void OverloadGuard::NoteTimeout(Duration timeout) {
 void OverloadGuard::Refuse(Envelope& ask, Duration cost) {
   if (!is_overloaded()) reviewed_ = Time::min();  // the admitted asks have had a tolerance
   overloaded_until_ = std::max(overloaded_until_, TimeAfter(now_, kOverloadLasts + 2 * cost));
+  const auto second = [](Time time) { return std::chrono::floor<std::chrono::seconds>(time); };
+  if (refusal_.ok() || second(last_refusal_) != second(now_))
+    cell_->services().system().Service<OverloadWatch>().NoteRefusal(cell_->Path());
   last_refusal_ = now_;
   excess_ = std::min(excess_ + cost, kExcessMax);
   if (refusal_.ok()) {

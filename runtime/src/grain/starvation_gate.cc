@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "cell/overload_guard.h"
+#include "cell/overload_watch.h"
 #include "grain/grain_host.h"
 #include "grain/services.h"
 #include "messaging/envelope_extra.h"
@@ -59,6 +60,7 @@ Status StarvationGate::Check(const GrainId& id, Envelope& message, int passes) {
     return absl::OkStatus();
   const Time deadline = MayBeRefusedEarly(message) ? message.deadline() : kNever;
   if (Admits(*kind->scheduler, ready, deadline, passes)) return absl::OkStatus();
+  services_.system().Service<OverloadWatch>().NoteRefusal(id.kind);
   return WithCause(absl::UnavailableError("activate " + id.ToString() +
                                           ": the workers are overloaded and could not answer in "
                                           "time; the handler has not run, so try again later"),
