@@ -141,6 +141,8 @@ class OneNodeTest(SupervisedTest):
 
     def test_a_workflow_continues_after_its_quarantine(self):
         self.set_aside("step abort", "chore/one", "Arm", grain="chore/one")
+        [listed] = json.loads(run("workflows", "--phase", "stalled", "-o", "json", env=self.variables).stdout)["workflows"]
+        self.assertIn("quern free chore/one", listed["error"])
         self.cure_and_free("chore/one")
 
     def test_a_program_starts_while_its_singleton_is_set_aside(self):

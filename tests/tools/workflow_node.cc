@@ -30,7 +30,8 @@ constexpr int kQuickAttempts = 6;  // enough to count as a problem
 struct Mend {};
 struct IsMended {};
 struct AwaitMending {};
-struct WalletApi : quern::Protocol<void(Mend), bool(IsMended), void(AwaitMending)> {
+struct Audit {};  // takes 100 ms
+struct WalletApi : quern::Protocol<void(Mend), bool(IsMended), void(AwaitMending), void(Audit)> {
   static constexpr std::string_view kKind = "wallet";
 };
 
@@ -39,6 +40,7 @@ struct Wallet : quern::Grain<WalletApi> {
     is_mended = true;
     for (quern::Deferred<void>& reply : std::exchange(waiting, {})) reply.Answer(absl::OkStatus());
   }
+  quern::Status On(const Audit&, quern::Context& context) const { return context.Sleep(100ms); }
   bool On(const IsMended&) const { return is_mended; }
   void On(const AwaitMending&, quern::Deferred<void> reply) {
     waiting.push_back(std::move(reply));
@@ -106,6 +108,7 @@ struct Count {
   int32_t steps = 0;
   int32_t at_once = 0;
   std::string error = {};  // of each of the steps
+  size_t stalls_at = 0;    // the number of a parallel step, from 1
 };
 struct TallyApi : quern::WorkflowApi<int64_t(Count)> {
   static constexpr std::string_view kKind = "tally";
@@ -118,7 +121,10 @@ struct Tally : quern::Workflow<TallyApi> {
     };
     for (int i = 0; i < count.steps; ++i) flow.Step("step " + std::to_string(i), one).IgnoreError();
     flow.All("all", static_cast<size_t>(count.at_once),
-             [&](size_t, const quern::Attempt& attempt) { return one(attempt); });
+             [&](size_t i, const quern::Attempt& attempt) {
+               if (i + 1 == count.stalls_at) return absl::DataLossError("a damaged row");
+               return one(attempt);
+             });
     return count.steps + count.at_once;
   }
 };

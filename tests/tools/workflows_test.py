@@ -3,11 +3,13 @@
 workflows_test.py PROGRAM NODE_PROGRAM [SUITE]
 """
 
+import concurrent.futures
 import contextlib
 import json
 import pathlib
 import sqlite3
 import subprocess
+import threading
 import unittest
 import urllib.error
 import urllib.request
@@ -128,6 +130,25 @@ class EndsTest(WorkflowsTest):
         self.assertIn("Error: FAILED_PRECONDITION: the card has expired", self.workflows("refund/declined"))
         self.assertEqual(self.api("grains", kind="refund")["grains"], [])
 
+    def test_the_problems_of_workflows_outlast_a_crash(self):
+        node = self.node(self.data)
+        self.failing("refund/failing")
+        self.ask("refund/stalled", "Request", trouble="bug", is_approved=True)
+        self.once("refund/stalled", lambda one: one["phase"] == "stalled")
+        node.kill()
+        node.wait()
+
+        self.node(self.data)
+
+        until("both problems", lambda: {"workflows_failing", "workflows_stalled"} <= {problem["id"] for problem in self.problems()})
+
+    def test_a_list_names_the_parallel_step_that_has_stalled(self):
+        self.node()
+        self.ask("tally/a", "Count", at_once=5, stalls_at=2)
+        self.once("tally/a", lambda one: one["phase"] == "stalled")
+
+        self.assertRegex(self.workflows(), r'\ntally/a +stalled +\S+ +all 2/5 ')
+
     def test_only_a_port_that_shows_states_shows_results(self):
         self.node(SERVERS.nats(), NODE="open")
         opened = self.address
@@ -185,6 +206,7 @@ class ChangesTest(WorkflowsTest):
             self.assertEqual(self.ended(target)["phase"], "cancelled")
             self.assertIn("this one has changed nothing", self.workflows(target, "--cancel"))
         self.assertEqual([(step["state"], step["attempts"]) for step in self.rows("refund/b")[0]["steps"]], [("cancelled", 6)])
+        self.assertRegex(self.workflows("--phase", "cancelled"), r"\nrefund/b +cancelled +\S+ +pay +6 +UNAVAILABLE: the bank is down")
 
     def test_a_change_without_an_effect_fails_with_the_reason(self):
         self.finish("refund/ended")
@@ -200,7 +222,8 @@ class ChangesTest(WorkflowsTest):
 
     def test_a_cancellation_during_a_step_is_reported_as_stored(self):
         self.ask("refund/a", "Request", trouble="slow", is_approved=True)
-        until("the step", lambda: self.api("grains", kind="wallet")["grains"])
+        running = self.once("refund/a", lambda one: one["steps"])
+        self.assertEqual(([(step["name"], step["state"]) for step in running["steps"]], running["why_no_cancel"]), ([("pay", "running")], ""))
 
         self.assertIn("is not cancelled yet", self.workflows("refund/a", "--cancel", "--timeout", "3s", code=4))
 
@@ -231,6 +254,25 @@ class ChangesTest(WorkflowsTest):
         self.assertIn("refund/a runs again", self.workflows("refund/a", "--retry"))
         self.assertEqual(self.ended("refund/a")["steps"][0]["attempts"], 7)
         until("no problem", lambda: not self.problems())
+
+    def test_a_lasting_overload_is_a_problem_until_it_ends(self):
+        calm = threading.Event()
+
+        def press():
+            while not calm.is_set():
+                with contextlib.suppress(urllib.error.HTTPError):
+                    self.api("ask", target="wallet/hot", message="Audit", body="{}", timeout_ms=400)
+
+        def overloads():
+            return [problem["text"] for problem in self.problems() if problem["id"] == "overloaded"]
+
+        with concurrent.futures.ThreadPoolExecutor(6) as callers, contextlib.ExitStack() as at_the_end:
+            at_the_end.callback(calm.set)
+            for _ in range(6):
+                callers.submit(press)
+            self.assertRegex(until("the problem", overloads)[0], r"refused asks .* for \d+ s, such as those to wallet/hot")
+
+        until("its end", lambda: not overloads())
 
     def test_a_stalled_workflow_is_retried(self):
         self.ask("refund/a", "Request", trouble="bug", is_approved=True)

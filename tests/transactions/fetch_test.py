@@ -171,6 +171,9 @@ class ToolTest(NodeTest):
 
         self.shows("workflows payout", r"payout/1 +succeeded.*\npayout/2 +cancelled")
         self.assertEqual(self.client.ask("payout", "2", "DescribeWorkflow")["phase"], "Cancelled")
+        with self.assertRaises(quern.Error) as cancelled:
+            self.client.ask("payout", "2", "AwaitResult")
+        self.assertEqual((cancelled.exception.code, cancelled.exception.status), ("CANCELLED", 409))
         self.shows("workflows payout/3", "no workflow with this key")
 
 

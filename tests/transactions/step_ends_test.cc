@@ -173,6 +173,57 @@ TEST_P(StepEndsTest, AWaitThatBeganWhileTheClockWasAheadEndsUncalled) {
   }
 }
 
+TEST_P(StepEndsTest, SoDoesALongOneWhoseNodeIsLostBeforeTheCorrection) {
+  Open({}, /*nodes=*/3);
+  Start([this](int, Flow& flow) {
+    flow.Await<Vote>("vote", 1h).IgnoreError();
+    flow.Sleep("rest", 5min).IgnoreError();
+    return Step(flow, "a");
+  });
+  const int host = Host();
+  cluster_->ShiftWallClock(host, 30min);
+  ASSERT_THAT(Ask(Vote{}), IsOk());
+  cluster_->RunFor(30s);
+
+  cluster_->Crash(host);
+  cluster_->RunFor(12min);
+
+  EXPECT_EQ(ran_, "a");
+}
+
+TEST_P(StepEndsTest, AFirstAttemptThatTakesLongIsDescribed) {
+  Start(Slow("ab", 20s));
+  const auto open_steps = [this] {
+    std::string names;
+    for (const StepInfo& step : Info().steps) names += step.has_ended ? "" : step.name;
+    return names;
+  };
+
+  cluster_->RunFor(2s);
+  EXPECT_EQ(open_steps(), "a");
+  cluster_->RunFor(23s);
+  EXPECT_EQ(open_steps(), "b");
+  cluster_->RunFor(20s);
+  EXPECT_EQ(open_steps(), "");
+}
+
+TEST_P(StepEndsTest, AFailingWorkflowIsCountedSoonAfterACrash) {
+  Start([](int, Flow& flow) {
+    const auto fail = [](const Attempt& attempt) -> Text {
+      const Status down = absl::UnavailableError("down");
+      return attempt.number < 6 ? down : WithRetryAfter(down, 1h);
+    };
+    return flow.Step("pay", fail, {.first_pause = 1ms});
+  });
+  cluster_->RunFor(5min);
+  cluster_->Crash(0);
+
+  Restart();
+  cluster_->RunFor(12s);
+
+  EXPECT_EQ(cluster_->system(0).Metrics().Value(metric_names::kWorkflowsFailing, "script"), 1);
+}
+
 TEST_P(StepEndsTest, AClockThatIsBehindForAWhileShortensNoWait) {
   Start(Letters("?"));
   cluster_->ShiftWallClock(0, -24h);

@@ -56,6 +56,17 @@ std::string AttemptsText(const v1::Workflow::Step& step) {
   return step.attempts() == 0 ? "" : CountText(step.attempts());
 }
 
+// The error of a cancelled step says less than the failure before it.
+const std::string& ErrorOfStep(const v1::Workflow::Step& step) {
+  const bool was_cancelled = step.state() == "cancelled" && !step.last_failure().empty();
+  return was_cancelled || step.error().empty() ? step.last_failure() : step.error();
+}
+
+std::string ErrorOfRow(const v1::Workflow& row, const v1::Workflow::Step& step) {
+  if (step.state() == "cancelled") return ErrorOfStep(step);
+  return row.error().empty() ? step.error() : row.error();
+}
+
 int ListWorkflows(Session& session, const v1::WorkflowsRequest& request) {
   v1::WorkflowsResponse response;
   if (Status read = session.List("Workflows", request, &response); !read.ok())
@@ -79,7 +90,7 @@ int ListWorkflows(Session& session, const v1::WorkflowsRequest& request) {
                MillisText(row.age_ms()),
                step.name(),
                AttemptsText(step),
-               row.error().empty() ? step.error() : row.error()});
+               ErrorOfRow(row, step)});
   }
   const int code = session.Show(response, table.Format(session.terminal()));
   if (is_cut) {
@@ -118,7 +129,7 @@ std::string WorkflowStepsTable(const v1::Workflow& one, const Terminal& terminal
                WorkflowTimeText(step.began_at_ms()),
                is_timed ? MillisText(step.ended_at_ms() - step.began_at_ms()) : "",
                AttemptsText(step),
-               step.error().empty() ? step.last_failure() : step.error()});
+               ErrorOfStep(step)});
   }
   return table.Format(terminal);
 }

@@ -18,6 +18,7 @@
 #include "quern/json.h"
 #include "quern/runtime/internal/encoded_target.h"
 #include "quern/runtime/internal/layout.h"
+#include "quern/runtime/internal/quarantine.h"
 #include "quern/workflow/internal/record.h"
 
 namespace quern::admin {
@@ -34,10 +35,19 @@ GrainId WorkflowIdOf(const std::string& target) {
   return {Normalized(target.substr(0, slash)), target.substr(slash + 1)};
 }
 
+// A workflow in quarantine cannot change its record, which mostly says that it runs.
+bool NoteQuarantine(System& system, const GrainId& id, WorkflowInfo& info) {
+  const Status runs = system.Service<internal::Quarantine>().Check(id);
+  if (runs.ok() || info.phase >= WorkflowPhase::kSucceeded) return false;
+  info.phase = WorkflowPhase::kStalled;
+  info.error = std::string(runs.message());
+  return true;
+}
+
 // Returns a row with one step, or none if the record is not wanted.
-std::optional<v1::Workflow> ListedWorkflow(StoredState& state, const std::string& filter,
-                                           WallTime now) {
-  const StatusOr<WorkflowInfo> info = workflow::DescribeStored(std::move(state.snapshot));
+std::optional<v1::Workflow> ListedWorkflow(System& system, StoredState& state,
+                                           const std::string& filter, WallTime now) {
+  StatusOr<WorkflowInfo> info = workflow::DescribeStored(std::move(state.snapshot));
   if (!info.ok()) {
     if (absl::IsNotFound(info.status()) || !filter.empty()) return std::nullopt;
     v1::Workflow row;
@@ -46,6 +56,7 @@ std::optional<v1::Workflow> ListedWorkflow(StoredState& state, const std::string
     row.set_error(std::string(info.status().message()));
     return row;
   }
+  NoteQuarantine(system, state.id, *info);
   if (!MatchesWorkflowFilter(*info, filter)) return std::nullopt;
   v1::Workflow row = WorkflowRow(state.id, *info, now);
   if (!info->steps.empty()) *row.add_steps() = WorkflowStepRow(*info, MostTellingStep(*info), now);
@@ -62,7 +73,8 @@ Status AddWorkflowPage(const Call& call, const v1::WorkflowsRequest& request,
   std::string behind_last_row;
   size_t bytes = 0;
   const auto visit = [&](const WorkflowSearch::Found& found) {
-    if (std::optional<v1::Workflow> row = ListedWorkflow(found.state, *filter, now)) {
+    if (std::optional<v1::Workflow> row =
+            ListedWorkflow(call.node.system, found.state, *filter, now)) {
       bytes += JsonBytesOf(*row);
       if (std::cmp_equal(response.workflows_size(), rows_max) || bytes > kWorkflowRowBytesMax) {
         response.set_next(behind_last_row);
@@ -123,10 +135,11 @@ StatusOr<OneWorkflow> AddOneWorkflow(const Call& call, const GrainId& id,
   if (!info.ok())
     return Status(info.status().code(), absl::StrCat(id.ToString(), ": ", info.status().message()));
   one.info = *std::move(info);
+  const bool is_set_aside = NoteQuarantine(call.node.system, id, one.info);
   v1::Workflow& row = *response.add_workflows();
   row = WorkflowRow(id, one.info, call.node.system.clock().WallNow());
-  row.set_why_no_cancel(WhyNoCancellation(one.info));
-  row.set_why_no_retry(WhyNoRetry(one.info));
+  row.set_why_no_cancel(is_set_aside ? "it is in quarantine" : WhyNoCancellation(one.info));
+  row.set_why_no_retry(is_set_aside ? "it is in quarantine" : WhyNoRetry(one.info));
   return one;
 }
 

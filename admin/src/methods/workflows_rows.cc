@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <ranges>
+#include <tuple>
 #include <vector>
 
 #include "base/text.h"
@@ -127,7 +129,10 @@ std::string WhyNoCancellation(const WorkflowInfo& info) {
   if (HasEnded(info)) return "it has ended";
   if (info.awaits_cancellation) return "a cancellation is already stored";
   if (std::ranges::any_of(info.steps, WasCancelled)) return "it has been cancelled before";
-  const auto is_open = [](const StepInfo& step) { return !step.has_ended && step.count == 0; };
+  const auto is_open = [&](const StepInfo& step) {
+    const bool is_first_attempt = info.phase == WorkflowPhase::kRunning && step.failures == 0;
+    return !step.has_ended && step.count == 0 && !is_first_attempt;
+  };
   const auto can_end = [&](const StepInfo& step) { return is_open(step) && step.cancellable; };
   if (std::ranges::any_of(info.steps, can_end)) return "";
   if (const auto step = std::ranges::find_if(info.steps, is_open); step != info.steps.end())
@@ -143,9 +148,17 @@ std::string WhyNoRetry(const WorkflowInfo& info) {
 }
 
 size_t MostTellingStep(const WorkflowInfo& info) {
-  if (!HasFailingStep(info)) return info.steps.size() - 1;
-  return static_cast<size_t>(std::ranges::max_element(info.steps, {}, OpenFailuresOf) -
-                             info.steps.begin());
+  const auto rank = [&](const StepInfo& step) {
+    const bool is_open = !step.has_ended && step.count == 0 && !HasEnded(info);
+    const bool stalls = is_open && info.phase == WorkflowPhase::kStalled && !step.error.empty() &&
+                        info.error.contains('"' + step.name + '"');
+    return std::tuple(stalls, is_open ? step.failures : 0, is_open,
+                      WasCancelled(step) && HasEnded(info));
+  };
+  const auto latest_first = std::views::reverse(info.steps);
+  return static_cast<size_t>(latest_first.end() -
+                             std::ranges::max_element(latest_first, {}, rank)) -
+         1;
 }
 
 size_t JsonBytesOf(const v1::Workflow::Step& step) {

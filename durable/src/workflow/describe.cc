@@ -1,6 +1,7 @@
 #include "workflow/describe.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "quern/runtime/internal/handler_access.h"
@@ -84,9 +85,12 @@ StatusOr<WorkflowInfo> Describe(const Record& record) {
     for (; all != record.fan_outs.end() && all->first <= up_to; ++all)
       info.steps.push_back(InfoOf(record, all->first, all->second));
   };
-  for (const auto& [position, entry] : record.entries) {
+  std::map<uint32_t, const Entry*> entries;
+  for (const auto& [position, entry] : record.entries) entries.emplace(position, &entry);
+  for (const auto& [position, entry] : record.long_attempts) entries.emplace(position, &entry);
+  for (const auto& [position, entry] : entries) {
     add_fan_outs(position);
-    info.steps.push_back(InfoOf(entry));
+    info.steps.push_back(InfoOf(*entry));
   }
   add_fan_outs(UINT32_MAX);
   return info;

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
@@ -27,6 +28,11 @@ class Gauges final : public SystemService {
   std::atomic<int64_t>& failing(const std::string& kind) {
     const absl::MutexLock lock(&mutex_);
     return failing_[kind];
+  }
+
+  std::atomic<int64_t>& staying_due(const std::string& kind, bool is_stalled) {
+    const absl::MutexLock lock(&mutex_);
+    return staying_due_[{kind, is_stalled}];
   }
 
   void AddMetrics(MetricsSnapshot& snapshot) const override {
@@ -51,6 +57,7 @@ class Gauges final : public SystemService {
   std::atomic<int64_t> stalled_{0};
   mutable absl::Mutex mutex_;
   std::map<std::string, std::atomic<int64_t>> failing_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::pair<std::string, bool>, std::atomic<int64_t>> staying_due_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quern::workflow

@@ -39,6 +39,11 @@ constexpr Duration kTickingWaitMax = std::chrono::seconds(90);
 // A workflow that queues tries by itself after this time per waiting one, so that all cause few writes.
 constexpr Duration kQueuedWaitPerWorkflow = std::chrono::milliseconds(5);
 
+// A first attempt that takes this long is worth a write, so that an operator sees it.
+constexpr Duration kLongAttempt = std::chrono::seconds(1);
+// Of the stalled workflows of one kind on a node, and of its failing ones, so many keep their wake-up due.
+constexpr int64_t kStayingDueMax = 64;
+
 std::string ScheduleName(WallTime due) {
   return "quern.workflow." + std::to_string(due.time_since_epoch().count());
 }
@@ -152,6 +157,7 @@ class Host::Impl {
   // Gives the open steps time to end, unless a stop has done that. Suspends.
   void AwaitOpenSteps();
   void Watch(bool has_changed);
+  bool ChooseToStayDue();
   void Report();
 
   const std::optional<internal::OwnActivation> own_ = internal::OwnActivation::Get();
@@ -168,6 +174,7 @@ class Host::Impl {
   bool calls_successor_ = false;
   std::optional<schedule::GaugeShare> stalled_;
   std::optional<schedule::GaugeShare> failing_;
+  std::optional<schedule::GaugeShare> stays_due_;
 };
 
 // The wake-up would come only after seconds.
@@ -192,6 +199,11 @@ Status Host::Impl::Advance(bool has_changed) {
     progress().Recover();
     has_changed = true;
   }
+  if (state_->stage == Stage::kRunning) {
+    const size_t known = state_->long_attempts.size();
+    state_->long_attempts.merge(replay_->open_steps().FirstAttemptsSince(Now() - kLongAttempt));
+    has_changed |= state_->long_attempts.size() != known;
+  }
   has_changed |= progress().NoteClock();
   if (state_->is_queued && own_->system().Service<StepPlaces>().HasReservation(own_->id()))
     progress().Interrupt();
@@ -202,6 +214,7 @@ Status Host::Impl::Advance(bool has_changed) {
     state_->doubt = *std::exchange(runs, std::nullopt);
     progress().Interrupt();
   }
+  has_changed |= ChooseToStayDue();
   const auto outdated = state_->scheduled != NextAction(*state_)
                             ? std::exchange(state_->scheduled, std::nullopt)
                             : std::nullopt;
@@ -255,11 +268,26 @@ void Host::Impl::Watch(bool has_changed) {
   if (has_changed && due.has_value() && wait > kTimedWaitMax)
     system.Service<ClockWatch>().NoteWait(own_->id(), Now());
   const Time now = system.clock().Now();
-  if (stays && state_->stage == Stage::kWaiting && !state_->needs_retry && !IsClosing() &&
-      (timer_ <= now || TimeAfter(now, wait) < timer_)) {
-    timer_ = TimeAfter(now, wait);
-    owner_.ResumeAfter(wait);
+  const bool runs = state_->stage == Stage::kRunning;
+  const Duration pause = !runs ? wait : kLongAttempt * (state_->long_attempts.empty() ? 1 : 3);
+  if ((runs || (stays && state_->stage == Stage::kWaiting && !state_->needs_retry)) &&
+      !IsClosing() && (timer_ <= now || TimeAfter(now, pause) < timer_)) {
+    timer_ = TimeAfter(now, pause);
+    owner_.ResumeAfter(pause);
   }
+}
+
+// Only active workflows are counted. So a few that need an operator keep their wake-up due, and the next node
+// reports them at once. Returns true if the record must be saved for that.
+bool Host::Impl::ChooseToStayDue() {
+  if (state_->stall.empty() && !KeepsFailing(*state_)) {
+    stays_due_.reset();
+  } else if (!stays_due_.has_value()) {
+    auto& count =
+        own_->system().Service<Gauges>().staying_due(own_->id().kind, !state_->stall.empty());
+    if (count < kStayingDueMax) stays_due_.emplace(count).Set(1);
+  }
+  return wake_.SetStaysDue(stays_due_.has_value());
 }
 
 void Host::Impl::Report() {
@@ -282,10 +310,12 @@ Status Host::Impl::OnWake() {
     return state_.exists() && state_->due <= Now() ? state_.Clear() : Status();
   if (Status advanced = Advance(/*has_changed=*/false); !advanced.ok()) return advanced;
   const std::optional<WallTime> due = NextAction(*state_);
-  if (!wake_.ticks() || !due.has_value() || due == state_->scheduled ||
+  if (!wake_.ticks() || stays_due_.has_value() || !due.has_value() || due == state_->scheduled ||
       *due - Now() <= kTickingWaitMax)
     return {};
-  if (Status set = SetSchedule(Self(), ScheduleName(*due), When::At(*due)); !set.ok()) return set;
+  // A delay holds even if this clock, or that of the schedules, is ahead.
+  if (Status set = SetSchedule(Self(), ScheduleName(*due), When::After(*due - Now())); !set.ok())
+    return set;
   state_->scheduled = due;
   return state_.Save();
 }

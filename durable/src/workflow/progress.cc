@@ -179,6 +179,7 @@ Status Progress::Retry() {
 }
 
 StatusOr<Noted> Progress::Take(const Note& note) {
+  record_.long_attempts.erase(note.position);
   const auto known = record_.entries.find(note.position);
   if (known != record_.entries.end() && known->second.has_ended)
     return Noted{known->second.outcome};
@@ -261,6 +262,7 @@ void Progress::QueueFor(Duration wait) {
 // The steps and the unread signals stay for the operator, without their values.
 void Progress::Finish(Outcome result) {
   record_.stage = Stage::kEnded;
+  record_.long_attempts.clear();
   record_.ended = now_;
   record_.due = schedule::WallTimeAfter(now_, program_.keep_result);
   record_.result = std::move(result);
@@ -289,6 +291,7 @@ void Progress::Recover() {
 
 void Progress::Wait(std::optional<WallTime> due) {
   record_.stage = Stage::kWaiting;
+  record_.long_attempts.clear();
   record_.due = due;
 }
 

@@ -230,7 +230,8 @@ std::optional<Note> Replay::Attempted(uint32_t position, const StepPolicy& polic
                                       const Work& work) {
   Entry& step = entries_.at(position);
   const WallTime began = system_.clock().WallNow();
-  if (step.began == WallTime()) step.began = began;
+  const bool is_first = step.began == WallTime();
+  if (is_first) step.began = began;
   step.doubt.Add(open_steps_.doubt());
   step.cancellable = policy.cancellable;
   const bool is_plain = step.sort == Sort::kStep;
@@ -246,6 +247,7 @@ std::optional<Note> Replay::Attempted(uint32_t position, const StepPolicy& polic
   };
   internal::StepReport report;
   ++running_steps_;
+  if (is_first) open_steps_.BeginFirst(position, step);
   internal::RunAsTrial(title, [&] {
     report = internal::RunAsStep(system_,
                                  {.key = attempt.key,
@@ -254,6 +256,7 @@ std::optional<Note> Replay::Attempted(uint32_t position, const StepPolicy& polic
                                   .may_have_committed = step.doubt.may_have_committed},
                                  run);
   });
+  if (is_first) open_steps_.EndFirst(position);
   --running_steps_;
   if (is_plain && report.may_have_acted) step.doubt.Add({began, report.may_have_committed});
   const Verdict verdict = Judge(status, report, may_have_run, step.failures);

@@ -33,6 +33,7 @@ Status WakePart::Load() {
 StatusOr<internal::PartChange> WakePart::Collect(bool clears) {
   std::optional<WallTime> due = NextAction(value_);
   if (due == value_.scheduled) due.reset();
+  if (stays_due_ && IsUnderWay(value_)) due = kAlwaysDue;
   if (due.has_value() && !ticks()) schedule::ReportClock(internal::OwnActivation::Get()->system());
   const bool expires = !IsUnderWay(value_) && value_.due != WallTime::max();
   const auto apply = [this, clears, due, expiry = expires ? value_.due : std::nullopt] {

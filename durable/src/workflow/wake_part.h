@@ -21,7 +21,15 @@ class WakePart final : public internal::RecordPart {
   bool ticks() const { return has_entry_ || !keeps_rows(); }
   using RecordPart::keeps_rows;
 
+  // Says whether the next saves leave the wake-up due. Returns true if that needs a save.
+  bool SetStaysDue(bool stays) {
+    stays_due_ = stays;
+    return stays && due_ != kAlwaysDue;
+  }
+
  private:
+  static constexpr WallTime kAlwaysDue{};
+
   Status Load() override;
   StatusOr<internal::PartChange> Collect(bool clears) override;
   std::optional<WallTime> HasWork() const override { return due_; }
@@ -32,6 +40,7 @@ class WakePart final : public internal::RecordPart {
   const std::function<Status()> on_wake_;
   std::optional<WallTime> due_;
   bool has_entry_ = false;
+  bool stays_due_ = false;
 };
 
 }  // namespace quern::workflow

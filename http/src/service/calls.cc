@@ -244,7 +244,11 @@ HttpResponse Calls::ResponseOf(const Open& call, Reply& reply) {
 }
 
 HttpResponse Calls::ResponseOfError(const Open& call, const Status& error) {
-  if (!IsProviderError(error)) return ErrorAnswer(error);
+  // The result of a cancelled workflow is final, and no fault of the server.
+  const bool is_result =
+      call.message != nullptr && call.message->name == "AwaitResult" && IsHandlerError(error);
+  if (!IsProviderError(error))
+    return ErrorAnswer(error, is_result && absl::IsCancelled(error) ? 409 : 0);
   provider_errors_.Log(call.message != nullptr ? call.message->name : *call.own->part->route,
                        error);
   return ProviderErrorAnswer(error);

@@ -115,6 +115,8 @@ struct Record {
   bool is_queued = false;
   std::map<uint32_t, FanOut> fan_outs = {};  // by their first position
   uint64_t chunk_bytes = 0;
+  // The first attempts that take long, by position. They are only shown, and only while the code runs.
+  std::map<uint32_t, Entry> long_attempts = {};
 };
 
 // Records an attempt. The reply is the result that the position had before, if any.
