@@ -122,7 +122,7 @@ def measure_workflows(programs: Programs, restate: Peer | None, rounds: int, sec
         ports = [node.port, peer.ingress] if isinstance(peer, restate_peer.RestateServer) else [node.port]
         _, *turns = ([workflow_round(port, number, seconds if number else min(seconds, 5)) for port in ports] for number in range(rounds + 1))
     own, *others = (of(rates) for rates in zip(*turns, strict=True))
-    row = Row("workflows of three steps", "workflows/s", own, at_least(3), objection=objection_to(seconds))
+    row = Row("workflows of three steps", "workflows/s", own, at_least(4), objection=objection_to(seconds))
     return row.against_best(dict(zip(["Restate"], others, strict=False)))
 
 
