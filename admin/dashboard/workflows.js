@@ -37,7 +37,7 @@ export function workflows(page) {
 }
 
 function rows(page, answer, isBusy) {
-  const error = ({ error: own, steps: [step] }) => (step?.state === 'cancelled' && step.last_failure) || own || step?.error;
+  const error = ({ phase, error: own, steps: [step] }) => (phase === 'cancelled' && step?.last_failure) || own || step?.error;
   const columns = [
     { title: 'Workflow', class: 'key', cell: (row) => link(page.href({ target: row.target, steps: '' }), name(row.target)) },
     { title: 'Phase', cell: stateOf },

@@ -191,7 +191,7 @@ TEST_P(StepEndsTest, SoDoesALongOneWhoseNodeIsLostBeforeTheCorrection) {
   EXPECT_EQ(ran_, "a");
 }
 
-TEST_P(StepEndsTest, AFirstAttemptThatTakesLongIsDescribed) {
+TEST_P(StepEndsTest, AFirstAttemptIsDescribed) {
   Start(Slow("ab", 20s));
   const auto open_steps = [this] {
     std::string names;
@@ -205,6 +205,83 @@ TEST_P(StepEndsTest, AFirstAttemptThatTakesLongIsDescribed) {
   EXPECT_EQ(open_steps(), "b");
   cluster_->RunFor(20s);
   EXPECT_EQ(open_steps(), "");
+}
+
+TEST_P(StepEndsTest, NoOtherStepTakesThePlaceOfAnInterruptedOne) {
+  for (const auto& [before, after] : {std::pair("p", "xp"), {"ap", "axp"}, {"ap", "a"}}) {
+    Open({});
+    ran_.clear();
+    Start(Slow(before, 300ms));
+    ASSERT_TRUE(cluster_->RunUntil([this] { return ran_.contains('p'); }));
+    cluster_->Crash(0);
+
+    lines_ = Slow(after, 0s);
+    Restart();
+    cluster_->RunFor(1min);
+    EXPECT_EQ(ran_, before);
+    EXPECT_EQ(Info().phase, WorkflowPhase::kStalled);
+  }
+}
+
+TEST_P(StepEndsTest, NorThatOfAnInterruptedAll) {
+  const auto pay = [this](size_t, const Attempt&) { return ran_ += 'p', SleepFor(1s); };
+  Start([&](int, Flow& flow) { return flow.All("pay", 2, pay), "done"; });
+  cluster_->Crash(0);
+
+  lines_ = Slow("x", 0s);
+  Restart();
+  cluster_->RunFor(1min);
+
+  EXPECT_EQ(ran_, "pp");
+  EXPECT_EQ(Info().phase, WorkflowPhase::kStalled);
+}
+
+TEST_P(StepEndsTest, AParallelStepIsRepeatedWhileAnotherHangs) {
+  const auto work = [this](size_t index, const Attempt& attempt) {
+    if (index == 0) return SleepFor(1h);
+    ran_ += 'f';
+    return attempt.number < 4 ? absl::UnavailableError("down") : Status();
+  };
+  Start([&](int, Flow& flow) { return flow.All("both", 2, work), "done"; });
+
+  cluster_->RunFor(15s);
+
+  EXPECT_EQ(ran_, "ffff");
+}
+
+TEST_P(StepEndsTest, ACancellationKeepsALargeAllFromBeginningFurtherSteps) {
+  for (const bool cancellable : {true, false}) {
+    Open({});
+    ran_.clear();
+    const auto pay = [this](size_t, const Attempt&) { return ran_ += 'p', SleepFor(2s); };
+    Start([&](int, Flow& flow) {
+      const auto paid = flow.All("pay", 200, pay, {.cancellable = cancellable});
+      return std::to_string(std::ranges::count_if(paid, &Status::ok));
+    });
+
+    EXPECT_EQ(Ask(CancelWorkflow{}).ok(), cancellable);
+
+    EXPECT_THAT(Ask(AwaitResult{}), IsOkAndHolds(cancellable ? "64" : "200"));
+    EXPECT_EQ(ran_.size(), cancellable ? 64U : 200U);
+  }
+}
+
+TEST_P(StepEndsTest, AConflictWithAnEarlierAttemptIsNoRefusal) {
+  serve_ = [this](const FetchRequest&) -> StatusOr<FetchResponse> {
+    if ((ran_ += 'r').size() == 1) return absl::DeadlineExceededError("no response");
+    return FetchResponse{.status = 409};
+  };
+  const auto charge = [](const Attempt& attempt) {
+    return Fetch({.method = "POST",
+                  .url = "https://bank.test/",
+                  .headers = {{"Idempotency-Key", attempt.key}}});
+  };
+  Start([&](int, Flow& flow) {
+    return absl::StatusCodeToString(
+        flow.Step("charge", charge, {.attempts_max = 2}).status().code());
+  });
+
+  EXPECT_THAT(Ask(AwaitResult{}), IsOkAndHolds("DEADLINE_EXCEEDED"));
 }
 
 TEST_P(StepEndsTest, AFailingWorkflowIsCountedSoonAfterACrash) {

@@ -63,7 +63,7 @@ const std::string& ErrorOfStep(const v1::Workflow::Step& step) {
 }
 
 std::string ErrorOfRow(const v1::Workflow& row, const v1::Workflow::Step& step) {
-  if (step.state() == "cancelled") return ErrorOfStep(step);
+  if (row.phase() == "cancelled" && step.state() == "cancelled") return ErrorOfStep(step);
   return row.error().empty() ? step.error() : row.error();
 }
 
@@ -214,9 +214,9 @@ Status ExplainUnchanged(Session& session, const std::string& target, bool cancel
   if (cancels && now.ok() && now->awaits_cancellation()) {
     return absl::DeadlineExceededError(absl::StrCat(
         target, " is not cancelled yet: ",
-        now->phase() == "stalled" ? "it has stalled"
-        : now->failing()          ? "its failing step cannot be interrupted"
-                                  : "a step still runs",
+        now->phase() == "stalled"                     ? "it has stalled"
+        : now->failing() && now->phase() != "running" ? "its failing step cannot be interrupted"
+                                                      : "a step still runs",
         ". The request is stored, and ends its next wait; without one, the workflow finishes as "
         "usual"));
   }

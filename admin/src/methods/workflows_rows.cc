@@ -152,7 +152,8 @@ size_t MostTellingStep(const WorkflowInfo& info) {
     const bool is_open = !step.has_ended && step.count == 0 && !HasEnded(info);
     const bool stalls = is_open && info.phase == WorkflowPhase::kStalled && !step.error.empty() &&
                         info.error.contains('"' + step.name + '"');
-    return std::tuple(stalls, is_open ? step.failures : 0, is_open,
+    const bool is_cause = info.phase == WorkflowPhase::kFailed && step.error == info.error;
+    return std::tuple(stalls || is_cause, is_open ? step.failures : 0, is_open,
                       WasCancelled(step) && HasEnded(info));
   };
   const auto latest_first = std::views::reverse(info.steps);

@@ -1,7 +1,6 @@
 #include "workflow/describe.h"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "quern/runtime/internal/handler_access.h"
@@ -33,7 +32,8 @@ WorkflowPhase PhaseOf(const Record& record) {
 
 StepInfo InfoOf(const Entry& entry) {
   constexpr const char* kSorts[] = {"step", "transaction", "sleep", "signal"};
-  const bool has_due = !entry.has_ended && entry.due != WallTime::max();
+  const bool is_first_attempt = entry.sort < Sort::kSleep && entry.failures == 0;
+  const bool has_due = !entry.has_ended && entry.due != WallTime::max() && !is_first_attempt;
   return {.name = entry.name,
           .sort = kSorts[static_cast<size_t>(entry.sort) % std::size(kSorts)],
           .has_ended = entry.has_ended,
@@ -85,12 +85,9 @@ StatusOr<WorkflowInfo> Describe(const Record& record) {
     for (; all != record.fan_outs.end() && all->first <= up_to; ++all)
       info.steps.push_back(InfoOf(record, all->first, all->second));
   };
-  std::map<uint32_t, const Entry*> entries;
-  for (const auto& [position, entry] : record.entries) entries.emplace(position, &entry);
-  for (const auto& [position, entry] : record.long_attempts) entries.emplace(position, &entry);
-  for (const auto& [position, entry] : entries) {
+  for (const auto& [position, entry] : record.entries) {
     add_fan_outs(position);
-    info.steps.push_back(InfoOf(*entry));
+    info.steps.push_back(InfoOf(entry));
   }
   add_fan_outs(UINT32_MAX);
   return info;

@@ -53,7 +53,8 @@ std::vector<Bytes> Flow::RunSteps(const Call& call, size_t count, size_t bytes_m
     replay_.Try(position, &all, call.policy,
                 std::bind_front(std::cref(work), position - all.first));
   };
-  if (replay_.runs_steps()) workflow::ParallelSteps(replay_, all, attempt).Run();
+  if (replay_.runs_steps()) replay_.Announce(std::nullopt, all, call.policy);
+  if (replay_.runs_steps()) workflow::ParallelSteps(replay_, all, call.policy, attempt).Run();
   return replay_.ResultsOf(all);
 }
 

@@ -11,6 +11,7 @@
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/helper_actor.h"
+#include "quern/runtime/internal/provider_error.h"
 #include "quern/runtime/internal/quarantine.h"
 #include "quern/runtime/internal/release_check.h"
 #include "quern/runtime/internal/schedule_homes.h"
@@ -39,8 +40,6 @@ constexpr Duration kTickingWaitMax = std::chrono::seconds(90);
 // A workflow that queues tries by itself after this time per waiting one, so that all cause few writes.
 constexpr Duration kQueuedWaitPerWorkflow = std::chrono::milliseconds(5);
 
-// A first attempt that takes this long is worth a write, so that an operator sees it.
-constexpr Duration kLongAttempt = std::chrono::seconds(1);
 // Of the stalled workflows of one kind on a node, and of its failing ones, so many keep their wake-up due.
 constexpr int64_t kStayingDueMax = 64;
 
@@ -154,6 +153,9 @@ class Host::Impl {
   bool IsClosing() const { return own_->system().Service<internal::StopOfSteps>().has_begun; }
   void StartRun(const Doubt& doubt);
   void StopRun();
+  void ShareCancellation() const {
+    if (replay_ != nullptr) replay_->SetCancelled(state_->cancellation == Cancellation::kRequested);
+  }
   // Gives the open steps time to end, unless a stop has done that. Suspends.
   void AwaitOpenSteps();
   void Watch(bool has_changed);
@@ -199,11 +201,6 @@ Status Host::Impl::Advance(bool has_changed) {
     progress().Recover();
     has_changed = true;
   }
-  if (state_->stage == Stage::kRunning) {
-    const size_t known = state_->long_attempts.size();
-    state_->long_attempts.merge(replay_->open_steps().FirstAttemptsSince(Now() - kLongAttempt));
-    has_changed |= state_->long_attempts.size() != known;
-  }
   has_changed |= progress().NoteClock();
   if (state_->is_queued && own_->system().Service<StepPlaces>().HasReservation(own_->id()))
     progress().Interrupt();
@@ -221,6 +218,7 @@ Status Host::Impl::Advance(bool has_changed) {
   if (Status saved = has_changed || runs || outdated ? state_.SaveSoon() : Status(); !saved.ok())
     return saved;
   if (runs) StartRun(*runs);
+  ShareCancellation();
   if (awaited_cancellation && !AwaitsCancellation(*state_)) owner_.AnswerCancellations({});
   Watch(has_changed);
   Report();
@@ -268,12 +266,10 @@ void Host::Impl::Watch(bool has_changed) {
   if (has_changed && due.has_value() && wait > kTimedWaitMax)
     system.Service<ClockWatch>().NoteWait(own_->id(), Now());
   const Time now = system.clock().Now();
-  const bool runs = state_->stage == Stage::kRunning;
-  const Duration pause = !runs ? wait : kLongAttempt * (state_->long_attempts.empty() ? 1 : 3);
-  if ((runs || (stays && state_->stage == Stage::kWaiting && !state_->needs_retry)) &&
-      !IsClosing() && (timer_ <= now || TimeAfter(now, pause) < timer_)) {
-    timer_ = TimeAfter(now, pause);
-    owner_.ResumeAfter(pause);
+  if (stays && state_->stage == Stage::kWaiting && !state_->needs_retry && !IsClosing() &&
+      (timer_ <= now || TimeAfter(now, wait) < timer_)) {
+    timer_ = TimeAfter(now, wait);
+    owner_.ResumeAfter(wait);
   }
 }
 
@@ -292,7 +288,7 @@ bool Host::Impl::ChooseToStayDue() {
 
 void Host::Impl::Report() {
   System& system = own_->system();
-  if (!KeepsFailing(*state_)) {
+  if (!KeepsFailing(*state_) || !state_->stall.empty()) {
     failing_.reset();
   } else if (!failing_.has_value()) {
     failing_.emplace(system.Service<Gauges>().failing(own_->id().kind)).Set(1);
@@ -326,6 +322,7 @@ StatusOr<Noted> Host::Impl::Take(const Note& note) {
     return absl::FailedPreconditionError("this run of the workflow has ended");
   StatusOr<Noted> noted = progress().Take(note);
   if (noted.ok() && state_->stage == Stage::kWaiting) progress().Interrupt();
+  ShareCancellation();
   return noted.ok() ? state_.ReplyWhenSaved(*std::move(noted)) : noted;
 }
 
@@ -333,16 +330,16 @@ Status Host::Impl::Take(const End& end) {
   if (!IsRun(end.run)) return absl::FailedPreconditionError("this run of the workflow has ended");
   replay_.reset();
   runner_ = {};
-  progress().Take(end);
+  const Status taken = progress().Take(end);
   System& system = own_->system();
-  if (end.cause == End::kQueues) {
+  if (taken.ok() && end.cause == End::kQueues) {
     const size_t waiting = system.Service<StepPlaces>().Join(own_->id(), end.outcome.bytes);
     progress().QueueFor(support::Jittered(
         2 * kTimedWaitMax + kQueuedWaitPerWorkflow * static_cast<int64_t>(waiting),
         internal::RandomOf(system)));
   }
-  if (Status saved = Advance(/*has_changed=*/true); !saved.ok() || state_->stage != Stage::kEnded)
-    return saved;
+  if (Status saved = Advance(/*has_changed=*/true); !saved.ok()) return saved;
+  if (state_->stage != Stage::kEnded) return taken;
   Answer();
   owner_.AnswerCancellations(progress().Cancel());
   if (!state_->signals.empty()) {
@@ -368,6 +365,7 @@ void Host::Impl::Answer() {
   if (IsTransient(status)) {
     result.code = static_cast<int32_t>(absl::StatusCode::kFailedPrecondition);
     result.bytes = "the workflow has failed: " + Status(status.code(), status.message()).ToString();
+    if (!result.provider.empty()) result.provider = internal::kProviderMayHaveRun;
   }
   owner_.AnswerAll(result.result());
 }

@@ -43,20 +43,6 @@ class OpenSteps {
     unconfirmed_.erase(position);
   }
 
-  // These two enclose the function of a step that has no stored entry.
-  void BeginFirst(uint32_t position, const Entry& step) {
-    const absl::MutexLock lock(&mutex_);
-    first_[position] = {.name = step.name,
-                        .sort = step.sort,
-                        .due = WallTime::max(),
-                        .cancellable = step.cancellable,
-                        .began = step.began};
-  }
-  void EndFirst(uint32_t position) {
-    const absl::MutexLock lock(&mutex_);
-    first_.erase(position);
-  }
-
   // The doubt is about the attempts of the first open call that no entry shows.
   Doubt doubt() const {
     const absl::MutexLock lock(&mutex_);
@@ -72,13 +58,6 @@ class OpenSteps {
   }
 
   // ---- For the grain
-
-  std::map<uint32_t, Entry> FirstAttemptsSince(WallTime latest) const {
-    const absl::MutexLock lock(&mutex_);
-    std::map<uint32_t, Entry> found = first_;
-    std::erase_if(found, [latest](const auto& at) { return at.second.began > latest; });
-    return found;
-  }
 
   // Lets no further attempt begin. Returns true if none runs.
   bool Close() {
@@ -96,7 +75,6 @@ class OpenSteps {
   int open_ ABSL_GUARDED_BY(mutex_) = 0;
   bool is_closed_ ABSL_GUARDED_BY(mutex_) = false;
   std::map<uint32_t, Note> unconfirmed_ ABSL_GUARDED_BY(mutex_);
-  std::map<uint32_t, Entry> first_ ABSL_GUARDED_BY(mutex_);
   Doubt doubt_ ABSL_GUARDED_BY(mutex_);
 };
 

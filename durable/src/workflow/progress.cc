@@ -178,8 +178,14 @@ Status Progress::Retry() {
   return {};
 }
 
+Status Progress::Take(const std::optional<Done>& done) {
+  if (!done.has_value()) return {};
+  return Take(Note{.position = done->position, .entry = done->entry, .begun = done->position + 1})
+      .status();
+}
+
 StatusOr<Noted> Progress::Take(const Note& note) {
-  record_.long_attempts.erase(note.position);
+  if (Status taken = Take(note.done); !taken.ok()) return taken;
   const auto known = record_.entries.find(note.position);
   if (known != record_.entries.end() && known->second.has_ended)
     return Noted{known->second.outcome};
@@ -236,7 +242,14 @@ void Progress::ForgetChunks() {
   record_.chunk_bytes = 0;
 }
 
-void Progress::Take(const End& end) {
+// After a failure the doubt stays the worst.
+Status Progress::Take(const End& end) {
+  Status taken = Take(end.done);
+  taken.ok() ? EndRun(end) : Stall(std::string(taken.message()), /*needs_retry=*/true);
+  return taken;
+}
+
+void Progress::EndRun(const End& end) {
   record_.recoveries = 0;
   record_.doubt = end.doubt;
   if (end.cause == End::kYields) return Interrupt();
@@ -262,7 +275,6 @@ void Progress::QueueFor(Duration wait) {
 // The steps and the unread signals stay for the operator, without their values.
 void Progress::Finish(Outcome result) {
   record_.stage = Stage::kEnded;
-  record_.long_attempts.clear();
   record_.ended = now_;
   record_.due = schedule::WallTimeAfter(now_, program_.keep_result);
   record_.result = std::move(result);
@@ -279,10 +291,11 @@ void Progress::Finish(Outcome result) {
 // The random pause separates a workflow that kills its process from those that have only run beside it.
 void Progress::Recover() {
   if (++record_.recoveries >= kWorkflowRecoveriesMax) {
-    return Stall(
-        absl::StrCat("its process has died ", record_.recoveries, " times at step ",
-                     record_.entries.size() + 1, ": correct the step, and retry the workflow"),
-        /*needs_retry=*/true);
+    const auto has_ended = [](const auto& at) { return at.second.has_ended; };
+    return Stall(absl::StrCat("its process has died ", record_.recoveries, " times at step ",
+                              std::ranges::count_if(record_.entries, has_ended) + 1,
+                              ": correct the step, and retry the workflow"),
+                 /*needs_retry=*/true);
   }
   const uint64_t milliseconds =
       record_.recoveries == 1 ? 0 : random_.Below(uint64_t{250} << record_.recoveries);
@@ -291,7 +304,6 @@ void Progress::Recover() {
 
 void Progress::Wait(std::optional<WallTime> due) {
   record_.stage = Stage::kWaiting;
-  record_.long_attempts.clear();
   record_.due = due;
 }
 

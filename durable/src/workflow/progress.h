@@ -43,7 +43,8 @@ class Progress {
 
   //   OUT_OF_RANGE  The record is full.
   StatusOr<Noted> Take(const Note& note);
-  void Take(const End& end);
+  // Fails in the same way if it has stalled the workflow for the result of the last step.
+  Status Take(const End& end);
   // Lets a workflow that has queued run after this time, if it is not called earlier.
   void QueueFor(Duration wait);
 
@@ -58,6 +59,8 @@ class Progress {
   std::optional<Doubt> BeginRun();
 
  private:
+  Status Take(const std::optional<Done>& done);
+  void EndRun(const End& end);
   void Begin(Value input);
   void Finish(Outcome result);
   void Wait(std::optional<WallTime> due);

@@ -78,7 +78,8 @@ void Replay::Run() {
   RunCode();
   if (end_.has_value() && !is_over_) {
     end_->doubt = open_steps_.doubt();
-    Send(*end_).IgnoreError();
+    end_->done = done_;
+    if (Send(*end_).ok() && done_.has_value()) OnStored(done_->position, done_->entry);
   }
   is_over_ = true;
 }
@@ -204,13 +205,52 @@ bool Replay::IsDue(uint32_t position, const Parallel* all) const {
          (folded == nullptr || (!folded->is_cancelled && !folded->HasEnded(position)));
 }
 
+std::vector<uint32_t> Replay::DueAgain(const Parallel& all) const {
+  std::vector<uint32_t> due;
+  for (auto at = entries_.lower_bound(all.first); at != entries_.lower_bound(next_); ++at) {
+    if (at->second.failures != 0 && IsDue(at->first, &all)) due.push_back(at->first);
+  }
+  return due;
+}
+
+void Replay::Announce(std::optional<uint32_t> position, const Parallel& all,
+                      const StepPolicy& policy) {
+  const bool is_known = position.has_value()
+                            ? entries_.contains(*position)
+                            : FanOutOf(all) != nullptr ||
+                                  entries_.lower_bound(all.first) != entries_.lower_bound(next_);
+  if (is_known || all.count == 0) return;
+  if (system_.Service<internal::StopOfSteps>().has_begun) return EndWith(End::kYields, Value());
+  const uint32_t at = position.value_or(all.first);
+  entries_[at] = {NameOfParallel(all, at), Sort::kStep, all.type};
+  ++failing_steps_;
+  StoreBegin(at, &all, policy);
+}
+
+void Replay::StoreBegin(uint32_t position, const Parallel* all, const StepPolicy& policy) {
+  Note note{number_, id_, position, entries_.at(position), next_};
+  note.entry.began = system_.clock().WallNow();
+  note.entry.cancellable = policy.cancellable;
+  if (IsLarge(all)) {
+    note.all_name = all->name;
+    note.all_count = all->count;
+  }
+  Store(std::move(note));
+}
+
 void Replay::Try(uint32_t position, const Parallel* all, const StepPolicy& policy,
                  const Work& work) {
   if (IsLarge(all) && room_for_chunks_ == 0) return EndWith(End::kStalls, NoRoomForChunks());
   // The commit of a transaction needs the grain, so that cannot wait for it.
   const bool is_plain = all != nullptr || entries_.at(position).sort == Sort::kStep;
-  if (system_.Service<internal::StopOfSteps>().has_begun || !open_steps_.BeginAttempt())
-    return EndWith(End::kYields, Value());
+  if (system_.Service<internal::StopOfSteps>().has_begun) return EndWith(End::kYields, Value());
+  if (all == nullptr) {
+    const Entry& step = entries_.at(position);
+    const bool is_new = is_plain && step.began == WallTime() && step.failures == 0;
+    if (is_new || done_.has_value()) StoreBegin(position, nullptr, policy);
+    if (!runs_steps()) return;
+  }
+  if (!open_steps_.BeginAttempt()) return EndWith(End::kYields, Value());
   if (!is_plain) open_steps_.EndAttempt(std::nullopt);
   const bool was_failing = all != nullptr && entries_.contains(position);
   if (all != nullptr && !was_failing)
@@ -223,15 +263,19 @@ void Replay::Try(uint32_t position, const Parallel* all, const StepPolicy& polic
   if (is_plain) open_steps_.EndAttempt(note);
   if (!note.has_value()) return;
   if (all != nullptr) failing_steps_ += (note->entry.has_ended ? 0 : 1) - (was_failing ? 1 : 0);
-  if (!is_over_ || note->run == 0) Store(*std::move(note));
+  if (all == nullptr && is_plain && note->entry.has_ended) {
+    done_ = {position, note->entry};
+    entries_[position] = std::move(note->entry);
+  } else if (!is_over_ || note->run == 0) {
+    Store(*std::move(note));
+  }
 }
 
 std::optional<Note> Replay::Attempted(uint32_t position, const StepPolicy& policy,
                                       const Work& work) {
   Entry& step = entries_.at(position);
   const WallTime began = system_.clock().WallNow();
-  const bool is_first = step.began == WallTime();
-  if (is_first) step.began = began;
+  if (step.began == WallTime()) step.began = began;
   step.doubt.Add(open_steps_.doubt());
   step.cancellable = policy.cancellable;
   const bool is_plain = step.sort == Sort::kStep;
@@ -247,7 +291,6 @@ std::optional<Note> Replay::Attempted(uint32_t position, const StepPolicy& polic
   };
   internal::StepReport report;
   ++running_steps_;
-  if (is_first) open_steps_.BeginFirst(position, step);
   internal::RunAsTrial(title, [&] {
     report = internal::RunAsStep(system_,
                                  {.key = attempt.key,
@@ -256,7 +299,6 @@ std::optional<Note> Replay::Attempted(uint32_t position, const StepPolicy& polic
                                   .may_have_committed = step.doubt.may_have_committed},
                                  run);
   });
-  if (is_first) open_steps_.EndFirst(position);
   --running_steps_;
   if (is_plain && report.may_have_acted) step.doubt.Add({began, report.may_have_committed});
   const Verdict verdict = Judge(status, report, may_have_run, step.failures);
@@ -272,7 +314,8 @@ std::optional<Note> Replay::Attempted(uint32_t position, const StepPolicy& polic
     return std::nullopt;
   }
   if (!is_plain && !status.ok() && end_.has_value()) return std::nullopt;  // a stall
-  Note note = NoteOf(position, verdict == Verdict::kRetry ? Bytes(status) : *std::move(result));
+  Note note = NoteOf(
+      position, verdict == Verdict::kRetry ? Bytes(ErrorOfRetried(status)) : *std::move(result));
   if (!is_plain && status.ok()) {
     step = std::move(note.entry);
     return std::nullopt;
@@ -296,22 +339,29 @@ void Replay::NoteFailure(Entry& step, const StepPolicy& policy, const Status& er
 }
 
 void Replay::Store(Note note) {
+  note.done = std::exchange(done_, std::nullopt);
   const StatusOr<Noted> noted = Send(note);
   if (absl::IsOutOfRange(noted.status())) {
-    open_steps_.AddDoubt({note.entry.began, /*may_have_committed=*/true});
+    open_steps_.AddDoubt(
+        {(note.done ? note.done->entry : note.entry).began, /*may_have_committed=*/true});
     return EndWith(End::kStalls, noted.status());
   }
   if (!noted.ok()) return Interrupt();
-  open_steps_.Confirm(note.position);
+  if (note.done.has_value()) OnStored(note.done->position, note.done->entry);
   Entry& step = note.entry;
   if (noted->earlier.has_value()) {
     step.has_ended = true;
     step.outcome = *noted->earlier;
   }
-  if (step.has_ended && step.sort == Sort::kStep)
-    internal::ForgetStep(system_, KeyOf(note.position), step.doubt.since.has_value());
+  OnStored(note.position, step);
   if (step.has_ended && note.all_count != 0) return Fold(note);
   entries_[note.position] = std::move(step);
+}
+
+void Replay::OnStored(uint32_t position, const Entry& step) {
+  open_steps_.Confirm(position);
+  if (step.has_ended && step.sort == Sort::kStep)
+    internal::ForgetStep(system_, KeyOf(position), step.doubt.since.has_value());
 }
 
 void Replay::Fold(const Note& note) {

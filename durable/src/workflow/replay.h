@@ -1,6 +1,6 @@
 // A Replay is one run of a workflow's code, from its top to its next wait. It compares each call of the Flow with
-// the recorded entries, and sends new ones to the grain. Owner only, except for Interrupt(), is_over() and
-// open_steps().
+// the recorded entries, and sends new ones to the grain. Owner only, except for Interrupt(), is_over(),
+// SetCancelled() and open_steps().
 
 #ifndef QUERN_DURABLE_SRC_WORKFLOW_REPLAY_H_
 #define QUERN_DURABLE_SRC_WORKFLOW_REPLAY_H_
@@ -54,6 +54,9 @@ class Replay {
   // not those of a step.
   void Interrupt() { is_over_ = true; }
   bool is_over() const { return is_over_; }
+  // Says whether a cancellation waits for the present step.
+  void SetCancelled(bool is) { is_cancelled_ = is; }
+  bool is_cancelled() const { return is_cancelled_; }
   OpenSteps& open_steps() { return open_steps_; }
 
   uint64_t number() const { return number_; }
@@ -74,6 +77,11 @@ class Replay {
 
   // Returns true if the step needs an attempt now. `all` is null for a single step.
   bool IsDue(uint32_t position, const Parallel* all) const;
+  // Returns the steps of the All() that have failed, and are due again.
+  std::vector<uint32_t> DueAgain(const Parallel& all) const;
+  // Gives the step an entry unless it has one, so that changed code cannot take its place and its key. Without a
+  // position, it does so for the first step of an All() of which nothing is recorded. Suspends.
+  void Announce(std::optional<uint32_t> position, const Parallel& all, const StepPolicy& policy);
   // Makes that attempt, and records its result. Suspends.
   void Try(uint32_t position, const Parallel* all, const StepPolicy& policy, const Work& work);
   // Returns the message that records a final result.
@@ -101,7 +109,10 @@ class Replay {
   // Runs the function of a step. Returns the note to store, if any.
   std::optional<Note> Attempted(uint32_t position, const StepPolicy& policy, const Work& work);
   void NoteFailure(Entry& step, const StepPolicy& policy, const Status& error);
+  void StoreBegin(uint32_t position, const Parallel* all, const StepPolicy& policy);
+  // Stores `done_` along with the note. Suspends.
   void Store(Note note);
+  void OnStored(uint32_t position, const Entry& step);
   void Fold(const Note& note);
   std::string KeyOf(uint32_t position) const;
   template <typename M>
@@ -129,7 +140,9 @@ class Replay {
   int leaves_ = 0;
   bool is_rehearsal_ = false;
   std::optional<uint32_t> committing_;
+  std::optional<Done> done_;  // is not stored yet
   std::optional<End> end_;
+  std::atomic<bool> is_cancelled_{false};
   std::atomic<bool> is_over_{false};
 };
 

@@ -1,6 +1,7 @@
 #include "workflow/verdict.h"
 
 #include <absl/strings/cord.h>
+#include <absl/strings/str_cat.h>
 
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/provider_error.h"
@@ -50,6 +51,15 @@ Verdict Judge(const Status& status, const internal::StepReport& report, bool may
   if (may_have_run && report.has_sent_key && status.GetPayload(internal::kProviderPayload) == "409")
     return failures < kWorkflowConflictsMax ? Verdict::kRetry : Verdict::kStall;
   return Verdict::kResult;
+}
+
+Status ErrorOfRetried(const Status& status) {
+  const auto provider = status.GetPayload(internal::kProviderPayload);
+  if (provider != "409" || IsTransient(status)) return status;
+  Status unknown = absl::DeadlineExceededError(absl::StrCat(
+      status.message(), ": an earlier attempt may still run, so its outcome is unknown"));
+  unknown.SetPayload(internal::kProviderPayload, *provider);
+  return unknown;
 }
 
 }  // namespace quern::workflow

@@ -22,6 +22,9 @@ bool IsTransient(const Status& status);
 Verdict Judge(const Status& status, const internal::StepReport& report, bool may_have_run,
               uint32_t failures);
 
+// Returns the error that an attempt with Verdict::kRetry leaves. It is the result if no further attempt is allowed.
+Status ErrorOfRetried(const Status& status);
+
 }  // namespace quern::workflow
 
 #endif  // QUERN_DURABLE_SRC_WORKFLOW_VERDICT_H_

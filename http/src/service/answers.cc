@@ -30,7 +30,9 @@ unsigned StatusOfError(const Status& error) {
 Status WithoutProvider(const Status& error) {
   using enum absl::StatusCode;
   Status plain(kFailedPrecondition, "a call of another service has failed");
-  if (error.code() == kUnavailable || error.code() == kResourceExhausted) {
+  if (error.GetPayload(internal::kProviderPayload) == internal::kProviderMayHaveRun) {
+    plain = {kUnknown, "the outcome of a call of another service is unknown"};
+  } else if (error.code() == kUnavailable || error.code() == kResourceExhausted) {
     plain = {kUnavailable, "another service is unavailable"};
   } else if (error.code() == kDeadlineExceeded || error.code() == kCancelled ||
              error.code() == kOutOfRange || error.code() == kUnknown) {

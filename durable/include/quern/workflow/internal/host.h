@@ -137,7 +137,9 @@ class HostGrain final : public Grain<HostApi<Public>>, private Host::Owner {
     }
   }
   void AnswerCancellations(const Status& result) override {
-    for (Deferred<void>& reply : std::exchange(cancelling_, {})) reply.Answer(result);
+    for (Deferred<void>& reply : std::exchange(cancelling_, {})) {
+      if (reply.wanted()) reply.Answer(result);
+    }
   }
 
   std::vector<Deferred<Result>> waiting_;

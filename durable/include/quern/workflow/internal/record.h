@@ -115,11 +115,15 @@ struct Record {
   bool is_queued = false;
   std::map<uint32_t, FanOut> fan_outs = {};  // by their first position
   uint64_t chunk_bytes = 0;
-  // The first attempts that take long, by position. They are only shown, and only while the code runs.
-  std::map<uint32_t, Entry> long_attempts = {};
 };
 
-// Records an attempt. The reply is the result that the position had before, if any.
+// The result of a single step. It travels with the run's next message, so that both take one write.
+struct Done {
+  uint32_t position = 0;
+  Entry entry = {};
+};
+
+// Records an attempt, or that the first one is about to begin. The reply is the result that the position had before, if any.
 struct Note {
   uint64_t run = 0;  // 0: any run of the workflow `id`
   std::string id = {};
@@ -129,6 +133,7 @@ struct Note {
   // The name and size of the large All() of this step, which ends at `begun`; 0 for any other step.
   std::string all_name = {};
   uint32_t all_count = 0;
+  std::optional<Done> done = {};
 };
 struct Noted {
   std::optional<Outcome> earlier = {};
@@ -146,6 +151,7 @@ struct End {
   // A sleep or signal that has no entry yet, or the step that has stalled.
   std::map<uint32_t, Entry> wait = {};
   Doubt doubt = {};
+  std::optional<Done> done = {};
 };
 
 struct Resume {};

@@ -8,6 +8,8 @@ namespace quern::internal {
 
 // The value is the provider's HTTP status in decimal, or "0" if there was no response.
 inline constexpr char kProviderPayload[] = "quern.provider";
+// Its value in an error that is final, although one of several requests may have run.
+inline constexpr char kProviderMayHaveRun[] = "1";
 
 }  // namespace quern::internal
 
