@@ -313,6 +313,19 @@ TEST_P(StepEndsTest, AClockThatIsBehindForAWhileShortensNoWait) {
   EXPECT_THAT(Ask(AwaitResult{}), IsOkAndHolds("x"));
 }
 
+TEST_P(StepEndsTest, NorOneThatBeginsMeanwhile) {
+  Start(Letters("??"));
+  cluster_->ShiftWallClock(0, -24h);
+  ASSERT_THAT(Ask(Vote{"x"}), IsOk());
+  cluster_->RunFor(1s);
+
+  cluster_->ShiftWallClock(0, 0s);
+  cluster_->RunFor(30min);
+  ASSERT_THAT(Ask(Vote{"y"}), IsOk());
+
+  EXPECT_THAT(Ask(AwaitResult{}), IsOkAndHolds("xy"));
+}
+
 TEST_P(StepEndsTest, ASignalThatCameWhileTheClockWasAheadIsRead) {
   cluster_->ShiftWallClock(0, 24h);
   ASSERT_THAT(Ask(Vote{"x"}), IsOk());

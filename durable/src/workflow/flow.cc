@@ -6,6 +6,7 @@
 
 #include "schedule/recurrence.h"
 #include "workflow/parallel_steps.h"
+#include "workflow/progress.h"
 #include "workflow/replay.h"
 #include "workflow/step_places.h"
 
@@ -94,13 +95,15 @@ Bytes Flow::Wait(std::string_view name, std::string_view signal, Duration durati
   if (!signal.empty() && std::ranges::count(replay_.program().signals, signal) == 0)
     replay_.Stall("its WorkflowApi does not list the signal " + std::string(signal));
   const WallTime now = system().clock().WallNow();
+  // If this clock is behind, its correction must not end the wait. If it is right, Progress::NoteClock() counts.
+  const WallTime from = replay_.started() - workflow::kClockStepMin > now ? replay_.started() : now;
   return replay_.ResultAt(
       replay_.Expect({.name = std::string(name),
                       .sort = signal.empty() ? Sort::kSleep : Sort::kSignal,
                       .type = std::string(signal),
-                      .due = schedule::WallTimeAfter(now, std::max(duration, Duration())),
+                      .due = schedule::WallTimeAfter(from, std::max(duration, Duration())),
                       .began = now,
-                      .changed = now}));
+                      .changed = from}));
 }
 
 Status Flow::RestartWith(std::string_view type, Bytes input) {

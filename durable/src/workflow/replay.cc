@@ -54,6 +54,7 @@ Replay::Replay(System& system, const GrainId& id, std::shared_ptr<const Program>
       program_(std::move(program)),
       number_(internal::RandomOf(system).Next() | 1),
       version_(record.version),
+      started_(record.started),
       id_(record.id),
       input_{record.input, record.input_sign},
       entries_(record.entries),

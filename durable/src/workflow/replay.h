@@ -64,6 +64,7 @@ class Replay {
   const GrainId& id() const { return grain_id_; }
   const Program& program() const { return *program_; }
   uint32_t version() const { return version_; }
+  WallTime started() const { return started_; }
   const Ref<OwnApi>& grain() const { return grain_; }
 
   // ---- For the Flow
@@ -124,6 +125,7 @@ class Replay {
   const std::shared_ptr<const Program> program_;
   const uint64_t number_;  // never 0
   const uint32_t version_;
+  const WallTime started_;
   const std::string id_;
   const Value input_;
   std::map<uint32_t, Entry> entries_;
