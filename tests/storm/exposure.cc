@@ -154,7 +154,12 @@ void Weather::AddStop(const Trouble& stop, const Piece& piece, Exposure& exposur
   const bool is_under_way = piece.answered.value_or(stop.from) >= stop.from;
   if (Hits(stop, piece.node) && is_under_way) exposure.may_fail = true;
   // An actor ends with its node, whose peers refuse its tells before.
-  exposure.may_fail |= IsOneOf(stream_.feature, {Feature::kRemoteActor, Feature::kRemoteRouter});
+  // It may have accepted more during the stop than it can finish, which fails that stop.
+  if (IsOneOf(stream_.feature, {Feature::kRemoteActor, Feature::kRemoteRouter})) {
+    exposure.may_fail = true;
+    exposure.may_be_lost |=
+        !stop.result.ok() && *piece.sent >= stop.from && stream_.work_ms >= 1000;
+  }
 }
 
 // Returns true if its handler may wait for longer than a stop or the drain of a datacenter does.
@@ -173,8 +178,10 @@ bool Weather::IsLong(const Piece& piece) const {
 
 Millis Weather::DelayedBy(const Trouble& trouble, Millis deadline) const {
   const Millis move = MoveTime(world_, stream_);
-  // The homes move there and back.
-  if (trouble.event.kind == EventKind::kDrainDatacenter) return deadline + 2 * move;
+  // The homes move there and back, each time after a wait for their last tells.
+  constexpr Millis kLastTellsTime = 1000;
+  if (trouble.event.kind == EventKind::kDrainDatacenter)
+    return deadline + 2 * (move + kLastTellsTime);
   // Each activation may be ended before it has begun to serve.
   const bool outruns = trouble.event.kind == EventKind::kPassivate &&
                        Turnover(world_, stream_) >= kScalingPeriod / 4;

@@ -43,8 +43,9 @@ Status RetryRefused(Piece& piece, const Stream& stream, const Call& call) {
   // An actor that passivates keeps its name until it has finished its work and its OnStop(). Long pauses
   // could miss each short life that other callers give it.
   constexpr Millis kPause = 50;
-  const Millis ending =
-      stream.start_ms + stream.stop_ms + Millis{stream.callers} * stream.burst * stream.work_ms;
+  const Millis burst = Millis{stream.callers} * stream.burst;
+  const Millis lives = 1 + (stream.deactivate_every == 0 ? 0 : burst / stream.deactivate_every);
+  const Millis ending = lives * (stream.start_ms + stream.stop_ms) + burst * stream.work_ms;
   Status result = call();
   for (Millis left = 600 + ending * 3 / 2; left > 0 && piece.role != Role::kFlood; left -= kPause) {
     if (!is_refusal(result) || !SleepFor(std::chrono::milliseconds(kPause)).ok()) break;
