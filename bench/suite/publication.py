@@ -40,6 +40,7 @@ PARTS = {
                 Part("map large --store postgres", "A StoredMap on PostgreSQL|A large state", folder="map"),
                 Part("pages", "Indexed queries", folder="pages"),
                 Part("market", "Checkout in a transaction", "--seconds 30", "market"),
+                Part("crowds", "Crowds of steps", "--short", "crowds"),
                 Part("bank sleepers fetches", "SmallBank|Sleeping|Fetches", "--seconds 30", "bank")),
     "overload": (Part("--store nats", "NATS", "--short"), Part("--store postgres", "PostgreSQL", "--short", "postgres")),
     "gossip": (Part("--rest 15"),),

@@ -69,7 +69,7 @@ class WaitingLine {
   // Returns the term in which the grain's home leaves this datacenter, or 0.
   uint64_t moving_term() const { return moving_term_; }
   void SetMovingTerm(uint64_t term) { moving_term_ = term; }
-  // Treats the calls of global grains as forwarded ones whose senders are flushed. Those of this node count as
+  // Treats the calls of global grains as forwarded ones whose senders are flushed. The calls of this node count as
   // addressed to `own`. Returns the activations that they are addressed to.
   std::set<Epoch> ForwardAllAs(const Epoch& own);
 

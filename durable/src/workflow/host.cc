@@ -40,7 +40,7 @@ constexpr Duration kTickingWaitMax = std::chrono::seconds(90);
 // A workflow that queues tries by itself after this time per waiting one, so that all cause few writes.
 constexpr Duration kQueuedWaitPerWorkflow = std::chrono::milliseconds(5);
 
-// Of the stalled workflows of one kind on a node, and of its failing ones, so many keep their wake-up due.
+// A node keeps the wake-ups of so many stalled workflows of one kind due, and those of so many failing ones.
 constexpr int64_t kStayingDueMax = 64;
 
 std::string ScheduleName(WallTime due) {

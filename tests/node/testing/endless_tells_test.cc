@@ -13,6 +13,7 @@
 #include <gtest/gtest.h>
 
 #include "quern/quern.h"
+#include "quern/runtime/fiber_group.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/test_cluster.h"
 
