@@ -29,11 +29,12 @@ bool HasFailingStep(const WorkflowInfo& info) {
 }
 
 // The error of a step is the ToString() of a Status, which begins with the name of its code. A first attempt that
-// returns this code is no cancellation of the workflow.
+// returns this code with a text of its own is no cancellation of the workflow.
 bool WasCancelled(const StepInfo& step) {
   return step.has_ended &&
          step.error.starts_with(absl::StatusCodeToString(absl::StatusCode::kCancelled)) &&
-         (IsWait(step) || step.failures != 0 || !step.last_failure.empty());
+         (IsWait(step) || step.failures != 0 || !step.last_failure.empty() ||
+          step.error.ends_with("the workflow was cancelled"));
 }
 
 const char* StateOfStep(const WorkflowInfo& info, const StepInfo& step) {
