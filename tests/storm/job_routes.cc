@@ -43,7 +43,9 @@ class ChannelRoute : public Route {
 
   Status Open(const Process& process) override {
     const std::string name = NameOf(stream().feature);
-    const auto puller = process.system->Spawn<Puller>(SiteOf(process).OptionsOfActors(), name);
+    SpawnOptions options = SiteOf(process).OptionsOfActors();
+    options.start_tries = 100;  // its start needs the store, and nothing would spawn it again
+    const auto puller = process.system->Spawn<Puller>(options, name);
     if (!puller.ok()) return puller.status();
     pullers_[&process] = *puller;
     auto sender = process.system->Send<Job>(name, {.timeout = FromMillis(stream().timeout_ms),
