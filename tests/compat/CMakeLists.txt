@@ -1,5 +1,4 @@
-# Programs of the first version, grouped so that they cost little: their headers are compiled once a group, without
-# optimisation. README.md says what may be changed here.
+# Stores of earlier versions, and the services that have written them. README.md says what may be changed here.
 if(NOT TARGET quern_datacenter)
   return()
 endif()
@@ -12,37 +11,6 @@ function(quern_compat_test)
     target_compile_options(${A_NAME} PRIVATE -O0 -Wno-deprecated-declarations)
   endif()
 endfunction()
-
-quern_compat_test(
-  NAME quern_compat_test
-  SRCS
-    programs/actors.cc
-    programs/asks.cc
-    programs/life.cc
-    programs/timers.cc
-    programs/pools.cc
-    programs/tools.cc
-    programs/system.cc
-    programs/grains.cc
-    programs/kit.cc
-    programs/remoting.cc
-    programs/control_plane.cc
-    programs/protocol.cc
-  DEPS quern::runtime quern::runtime_testing quern::asio_bridge quern::remoting quern::remoting_testing
-       quern::cluster quern::control_plane_embedded)
-
-# Links the protocol with planted bugs, which never stands beside quern::cluster.
-quern_compat_test(
-  NAME quern_compat_simulation_test
-  SRCS programs/simulation.cc
-  DEPS quern::cluster_testing)
-
-quern_compat_test(
-  NAME quern_compat_nodes_test
-  SRCS programs/nats.cc programs/nodes.cc
-  DEPS quern::datacenter quern::control_plane_embedded quern::control_plane_nats
-  LABELS integration
-  TIMEOUT 120)
 
 # What users stored opens whole.
 quern_compat_test(

@@ -113,9 +113,6 @@ PLACEHOLDER = r"\b(?:TODO|FIXME|XXX)\b"
 # Words that begin no sentence of a comment: the sentence would lack a subject, or treat code as a person.
 COMMENT_STARTS = ("Who", "Whoever", "Whom", "Whose", "What", "Of", "Nobody", "Somebody", "Those")
 
-# Folders whose comments are left as they are: programs that never change.
-COMMENTS_UNCHANGED = ("tests/compat/programs/",)
-
 # Paths that exist on one machine only.
 MACHINE_PATH = r"(?<![\w.])/(?:work|root|home)/\w"
 

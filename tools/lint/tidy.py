@@ -222,8 +222,6 @@ def check_placeholders(source):
 
 def check_comment_starts(source):
     """A word counts at the beginning of a line, and behind the end of a sentence."""
-    if source.path.startswith(rules.COMMENTS_UNCHANGED):
-        return
     words = "|".join(rules.COMMENT_STARTS)
     start = re.compile(rf"""(?:^[^\w"'`]*|[.!?:]["')]*\s+\(?)({words})(?=[\s,.?!:']|$)(?!::)""")
     for number, line in comment_lines(source.text):

@@ -243,10 +243,6 @@ class CommentStartsTest(unittest.TestCase):
                 'auto s = "// What"; int What;\n')
         self.assertEqual(findings({"tests/a.cc": text}), [])
 
-    def test_comments_of_frozen_programs_are_not_read(self):
-        text = "// What it is.\n"
-        self.assertEqual(findings({"tests/compat/programs/a.cc": text}), [])
-
 
 class SizeTest(unittest.TestCase):
     def test_a_long_file_warns_and_a_very_long_one_fails(self):

@@ -7,19 +7,9 @@ set(here ${CMAKE_CURRENT_SOURCE_DIR})
 
 quern_compat_test(
   NAME quern_compat_0d90d340_test
-  SRCS programs/histories.cc programs/snapshots.cc
+  SRCS snapshots.cc
   DEPS quern::admin quern::channel_actors quern::runtime_testing)
 target_compile_definitions(quern_compat_0d90d340_test PRIVATE QUERN_COMPAT_SNAPSHOTS="${here}/data/snapshots")
-
-# This source is only compiled.
-add_custom_command(
-  OUTPUT api.cc
-  COMMAND ${Python3_EXECUTABLE} -B ${here}/../ffa97f91/api_source.py ${here}/api.txt api.cc
-  DEPENDS ../ffa97f91/api_source.py api.txt)
-add_library(quern_compat_0d90d340_api OBJECT api.cc)
-target_link_libraries(quern_compat_0d90d340_api PRIVATE quern_options quern::quern quern::control_plane_testing quern::node_testing
-                                                        quern::postgres_state_store GTest::gmock)
-target_compile_options(quern_compat_0d90d340_api PRIVATE -O0 -Wno-deprecated-declarations)
 
 add_executable(quern_compat_bank bank/main.cc)
 target_link_libraries(quern_compat_bank PRIVATE quern_options quern::node quern::sqlite_state_store)

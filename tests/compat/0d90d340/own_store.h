@@ -1,8 +1,8 @@
 // A StateStore with a HistoryStore, as a user of commit 0d90d340 writes one. It also describes each
 // write in a log. For one thread.
 
-#ifndef QUERN_TESTS_COMPAT_0D90D340_PROGRAMS_OWN_STORE_H_
-#define QUERN_TESTS_COMPAT_0D90D340_PROGRAMS_OWN_STORE_H_
+#ifndef QUERN_TESTS_COMPAT_0D90D340_OWN_STORE_H_
+#define QUERN_TESTS_COMPAT_0D90D340_OWN_STORE_H_
 
 #include <quern/runtime/history_store.h>
 #include <quern/runtime/state_store.h>
@@ -100,4 +100,4 @@ class OwnStore : public quern::StateStore, public quern::HistoryStore {
 
 }  // namespace pinned
 
-#endif  // QUERN_TESTS_COMPAT_0D90D340_PROGRAMS_OWN_STORE_H_
+#endif  // QUERN_TESTS_COMPAT_0D90D340_OWN_STORE_H_
