@@ -22,10 +22,8 @@ quern_cc_library(
     include/quern/cluster/keys.h
     include/quern/cluster/option_timeout.h
     include/quern/cluster/scoped_control_plane.h
-    include/quern/cluster/settle.h
     include/quern/cluster/store_guard.h
     include/quern/cluster/store_incarnation.h
-    include/quern/cluster/tethered_control_plane.h
     include/quern/cluster/unknown_write.h
     include/quern/cluster/wake_event.h
     include/quern/cluster/wire_convert.h
@@ -55,7 +53,6 @@ add_subdirectory(providers)
 # protocol: membership and directory, without I/O. Simulations link a variant of the same sources with injected faults that
 # they can switch on (src/fault_injection.h). No other program links that variant.
 set(protocol_hdrs
-    include/quern/cluster/directory.h
     include/quern/cluster/former_store.h
     include/quern/cluster/grain_directory.h
     include/quern/cluster/internal/lease_renewal.h

@@ -14,8 +14,6 @@ quern_cc_library(
     include/quern/runtime/clock.h
     include/quern/runtime/codec.h
     include/quern/runtime/credit.h
-    include/quern/runtime/delivery.h
-    include/quern/runtime/deprecated.h
     include/quern/runtime/epoch.h
     include/quern/runtime/executor.h
     include/quern/runtime/field_logger.h
@@ -240,7 +238,6 @@ quern_cc_library(
     include/quern/runtime/outside_work.h
     include/quern/runtime/internal/outside_scope.h
     include/quern/runtime/pipe.h
-    include/quern/runtime/place.h
     include/quern/runtime/poller.h
     include/quern/runtime/protocol.h
     include/quern/runtime/rate_limiter.h

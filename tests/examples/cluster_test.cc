@@ -259,9 +259,7 @@ std::string Resolve(uint64_t revision, const v1::View& view, const SeenRecord& s
   return {};
 }
 
-// ---- Parts of a node; deprecated.h
-
-using Directory QUERN_DEPRECATED("use GrainDirectory") = GrainDirectory;
+// ---- Parts of a node
 
 class Node {
   std::unique_ptr<AsioIo> io_;  // the callbacks post to it

@@ -224,7 +224,6 @@ quern_runtime_test(
     death_watch_test.cc
     escalation_test.cc
     eviction_test.cc
-    former_names_test.cc
     failures_test.cc
     hostile_actor_test.cc
     lifecycle_test.cc

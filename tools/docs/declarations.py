@@ -36,7 +36,7 @@ class Declaration:
     @property
     def signature(self) -> str:
         """Returns the code without attributes and template arguments, up to an initialiser or a body."""
-        text = re.sub(r"\b(?:QUERN_DEPRECATED|ABSL_\w+)\([^()]*\)|\[\[.*?\]\]", "", _blank(self.flat))
+        text = re.sub(r"\bABSL_\w+\([^()]*\)|\[\[.*?\]\]", "", _blank(self.flat))
         text = re.sub(r"\boperator\s*(?:\(\)|[^\w\s(]+)", "operator", text)
         text = _without(r"<[^<>]*>", text)
         text = re.sub(r"\brequires\s*\((?:[^()]|\([^()]*\))*\)", "", text)

@@ -22,7 +22,7 @@ FOR_THE_RUNTIME = "For the runtime itself"
 REPLACEMENTS = (
     (r"\binternal::ReplySlot<", "StatusOr<"),
     (r"\binternal::kDefaultTimeout\b", "SystemOptions::default_ask_timeout"),
-    (r"\bQUERN_DEPRECATED\(\s*\"[^\"]*\"\s*\)|\bABSL_[A-Z_]+(?:\([^()]*\))?", ""),
+    (r"\bABSL_[A-Z_]+(?:\([^()]*\))?", ""),
     (r"(?s)^MATCHER(?:_P\d*)?\((\w+)\b.*", r"Matcher \1(MATCHER_ARGUMENTS);"),
 )
 
@@ -103,8 +103,6 @@ class _Writer:
         while lines and not lines[0]:
             lines = lines[1:]
         text = comments.doxygen(lines) if lines else ""
-        if deprecated := re.search(r'QUERN_DEPRECATED\(\s*"([^"]*)"', member.code):
-            text += f"///\n/// \\deprecated This is an old name; {comments.escape(deprecated[1])}.\n"
         if outer_kind == "namespace" and member.kind in ("class", "struct") and lines[:1] != self.banner[:1]:
             text += f"///\n/// \\see {self.include}\n"
         return text

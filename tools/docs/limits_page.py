@@ -71,7 +71,7 @@ def _groups(members: list[Declaration]) -> list[list[Declaration]]:
     begins = True
     for member in members:
         begins = begins or member.after_gap or bool(member.comment)
-        if re.search(r"\bconstexpr\b", member.flat) and not member.kind and "QUERN_DEPRECATED" not in member.code:
+        if re.search(r"\bconstexpr\b", member.flat) and not member.kind:
             groups += [[]] if begins else []
             groups[-1].append(member)
             begins = False

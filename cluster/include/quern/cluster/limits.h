@@ -8,7 +8,6 @@
 #include <cstdint>
 
 #include "quern/runtime/clock.h"
-#include "quern/runtime/deprecated.h"
 
 namespace quern::cluster {
 
@@ -74,8 +73,6 @@ inline constexpr int kViewFetchesMax = 20;
 // Ended activations whose epochs a host remembers by grain. For forgotten ones, a common minimum
 // applies.
 inline constexpr size_t kEndedActivationsMax = 100'000;
-inline constexpr size_t kEndedEpochsMax QUERN_DEPRECATED("use kEndedActivationsMax") =
-    kEndedActivationsMax;
 
 // Failed activations whose reasons a host remembers, in case its answer gets lost.
 inline constexpr size_t kFailedActivationsMax = 1'000;

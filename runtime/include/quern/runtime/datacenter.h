@@ -17,7 +17,6 @@
 #include <utility>
 
 #include "quern/runtime/datacenter_choice.h"
-#include "quern/runtime/deprecated.h"
 #include "quern/runtime/internal/spawn.h"
 #include "quern/runtime/ref.h"
 #include "quern/runtime/spawn_options.h"
@@ -77,8 +76,6 @@ class Datacenter {
   internal::SystemCore* core_;
   internal::SpawnPlace where_;
 };
-
-using Place QUERN_DEPRECATED("use Datacenter") = Datacenter;
 
 }  // namespace quern
 

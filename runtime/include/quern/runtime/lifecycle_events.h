@@ -14,7 +14,6 @@
 #include <string>
 
 #include "quern/runtime/clock.h"
-#include "quern/runtime/deprecated.h"
 #include "quern/runtime/epoch.h"
 #include "quern/runtime/grain_id.h"
 #include "quern/runtime/status.h"
@@ -65,7 +64,6 @@ struct ActorResumed {
   std::string actor_class;
   Time at;
 };
-using ActorReinstated QUERN_DEPRECATED("use ActorResumed") = ActorResumed;
 
 // No rule of the supervisor matches a failure, so the actor restarts, the documented default.
 struct ActorUnsupervised {

@@ -30,7 +30,6 @@
 #include <vector>
 
 #include "quern/runtime/clock.h"
-#include "quern/runtime/deprecated.h"
 #include "quern/runtime/epoch.h"
 #include "quern/runtime/grain_id.h"
 #include "quern/runtime/grain_info.h"
@@ -179,8 +178,6 @@ enum class DirectDelivery : uint8_t {
   // until RevokeDirect(), the activation's end, the end of the lease (SetServingUntil) or another
   // SetRouter(). A hint, which may be ignored.
   kAllowed,
-  kOnce QUERN_DEPRECATED("use kNotAllowed") = kNotAllowed,
-  kFromNowOn QUERN_DEPRECATED("use kAllowed") = kAllowed,
 };
 
 // Routes the messages of a System's grain refs and remote refs. Thread-safe. Never blocks, never
@@ -254,7 +251,6 @@ class NetworkPort : public ActorPort {
   // that the grain is elsewhere, under the lock under which it allows the bypass. Otherwise later
   // messages would overtake earlier ones.
   virtual void RevokeDirect(const GrainId& id) = 0;
-  QUERN_DEPRECATED("use RevokeDirect()") void Recall(const GrainId& id) { RevokeDirect(id); }
 
   // Ends an activation. Its queued messages are routed again. OnDeactivated follows when it has
   // ended.
@@ -276,10 +272,6 @@ class NetworkPort : public ActorPort {
   // Activations remain until they are deactivated.
   virtual void SetServingUntil(Time until) = 0;
 };
-
-using Message QUERN_DEPRECATED("use RemoteMessage") = RemoteMessage;
-using Router QUERN_DEPRECATED("use MessageRouter") = MessageRouter;
-using Passage QUERN_DEPRECATED("use DirectDelivery") = DirectDelivery;
 
 }  // namespace quern
 

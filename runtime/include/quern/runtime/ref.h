@@ -30,7 +30,6 @@
 
 #include "quern/runtime/ask.h"
 #include "quern/runtime/clock.h"
-#include "quern/runtime/deprecated.h"
 #include "quern/runtime/internal/cell.h"
 #include "quern/runtime/internal/ref_codec.h"
 #include "quern/runtime/internal/signature.h"
@@ -211,7 +210,6 @@ class Ref {
   // Ends a suspension. No effect on an actor that is not suspended. Fails as Restart() does.
   // Thread-safe.
   Status Resume() const { return Request(internal::LifeOrder::kResume); }
-  QUERN_DEPRECATED("use Resume()") Status Reinstate() const { return Resume(); }
 
   // Returns "/parent/child" for an actor, "kind/key" for a grain, the address of a remote actor
   // (System::Find() accepts it), and "" for an empty Ref.

@@ -7,8 +7,6 @@
 #include <cstdint>
 #include <string_view>
 
-#include "quern/runtime/deprecated.h"
-
 namespace quern {
 
 enum class TellResult : uint8_t {
@@ -21,10 +19,6 @@ enum class TellResult : uint8_t {
 
 // Returns "accepted", "full", "stopped" or "unreachable".
 std::string_view TellResultName(TellResult result);
-
-using Delivery QUERN_DEPRECATED("use TellResult") = TellResult;
-QUERN_DEPRECATED("use TellResultName()")
-inline std::string_view DeliveryName(TellResult result) { return TellResultName(result); }
 
 }  // namespace quern
 
