@@ -2,7 +2,7 @@
 # There is one library per set of dependencies, so that quern::runtime needs neither OpenSSL nor libnats.
 quern_cc_library(
   NAME support PRIVATE COLD
-  SRCS src/older_texts.cc src/private_files.cc src/url.cc
+  SRCS src/cause.cc src/private_files.cc src/url.cc
   DEPS quern::runtime_base absl::strings absl::synchronization)
 
 quern_cc_library(

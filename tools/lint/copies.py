@@ -53,7 +53,6 @@ SEARCH = (r"{0}\)?\s*(?:\.(?:r?find\w*|starts_with|ends_with|contains|compare)\(
           r"\(\s*&?(?:std::string\w*\()?{0}")
 MESSAGE = r"(?<![\w.>])(?:[\w:]+(?:\([^()]*\)|\[\w+\])?(?:\.|->))+message\(\)"
 NAMED_MESSAGE = re.compile(rf"\b(?:auto|string|string_view)&? (\w+)(?: =\s+|[({{])(?:[\w:]+\()?{MESSAGE}")
-TRANSLATOR = "support/src/older_texts.cc"
 
 
 def second_copies(path: str, code: str) -> Iterator[tuple[Mechanism, int]]:
@@ -64,9 +63,9 @@ def second_copies(path: str, code: str) -> Iterator[tuple[Mechanism, int]]:
                 yield mechanism, match.start()
 
 
-def searches_in_errors(path: str, code: str) -> Iterator[int]:
+def searches_in_errors(code: str) -> Iterator[int]:
     """Yields the positions at which the code searches or compares a message(), directly or through a local variable."""
-    if path == TRANSLATOR or "message()" not in code:
+    if "message()" not in code:
         return
     for match in re.finditer(SEARCH.format(MESSAGE), code):
         yield match.start()

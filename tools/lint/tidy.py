@@ -177,9 +177,9 @@ def check_copies(source: Source) -> Iterator[Finding]:
     code = COMMENT_OR_LITERAL.sub(lambda match: "\n" * match[0].count("\n") if match[0][0] == "/" else match[0], source.text)
     for mechanism, position in copies.second_copies(source.path, code):
         yield Finding(mechanism.name, source.path, code.count("\n", 0, position) + 1, f"a second copy; use {mechanism.home[0]}")
-    for position in copies.searches_in_errors(source.path, code):
+    for position in copies.searches_in_errors(code):
         yield Finding("error text", source.path, code.count("\n", 0, position) + 1,
-                      f"decide by the code or by HasCause(); only {copies.TRANSLATOR} reads the texts of errors")
+                      "decide by the code or by HasCause()")
 
 
 def check_fences(source):

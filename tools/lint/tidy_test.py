@@ -106,13 +106,13 @@ class CopiesTest(unittest.TestCase):
                 "batch = std::min(batch * 2, kMax);\nif (left < 2 * pause) return;\nnatsConnection_ConnectedUrl(c);\n")
         self.assertEqual(findings({"cluster/src/a.cc": text}), [])
 
-    def test_only_the_translator_searches_the_text_of_an_error(self) -> None:
+    def test_no_code_searches_the_text_of_an_error(self) -> None:
         for code in ('absl::StrContains(\n    result.status().message(), "x");', 'why->message().find("x");', 'a.message() == "x";',
                      "logged_ != all[0].message();", 'std::string(a.message()).ends_with("x");',
                      'std::string_view text(a.message().data(), 3); text.starts_with("x");',
                      'auto rest = a.message(); absl::ConsumePrefix(&rest, "x");'):
             with self.subTest(code):
-                self.assertEqual(findings({"channel/src/a.cc": code, copies.TRANSLATOR: code}), ["error text channel/src/a.cc:1"])
+                self.assertEqual(findings({"channel/src/a.cc": code}), ["error text channel/src/a.cc:1"])
 
     def test_the_text_of_an_error_may_be_shown(self) -> None:
         text = 'void F() {\n  auto text = a.message();\n  Log(text, 0 == a.message().size());\n}\nvoid G() {\n  text.find("x");\n}\n'

@@ -49,7 +49,7 @@ std::string_view CauseName(ErrorCause cause) {
   return "";
 }
 
-// The text of an older peer does not show whether a detail continues after ": ".
+// A detail ends at ": ", because nodes of f4bfc071 compare it so.
 std::string CauseLine(ErrorCause cause, std::string_view detail) {
   detail = detail.substr(0, std::min({detail.find('\n'), detail.find(": "), kCauseDetailBytesMax}));
   return std::string(CauseName(cause)).append(detail.empty() ? "" : " ").append(detail);

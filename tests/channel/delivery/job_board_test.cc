@@ -74,8 +74,8 @@ TEST(JobBoardTest, AJobThatOnlyANewerWorkerCanReadUsesNoTry) {
   board.AddJob();
   EXPECT_EQ(Assign(board), "1>1");
 
-  const Status of_older_node(unreadable.code(), Prefixed("node-1", unreadable).message());
-  EXPECT_FALSE(board.OnAnswer(1, support::WithWireCauses(of_older_node, ""), kNow));
+  const Status of_worker = WithCause(unreadable, internal::ErrorCause::kReceiverTooOld);
+  EXPECT_FALSE(board.OnAnswer(1, of_worker, kNow));
 
   EXPECT_EQ(Assign(board), "");  // the worker pauses
   board.SetWorker(2, 1);

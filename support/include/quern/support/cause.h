@@ -1,5 +1,4 @@
-// Carries the causes of an error (quern/runtime/internal/cause.h) to another node. An older peer sends
-// only a code and a text, from which older_texts.cc derives the causes.
+// Carries the causes of an error (quern/runtime/internal/cause.h) to another node.
 //
 //   frame.causes = CausesToWire(error);
 //   Status error = WithWireCauses(Status(frame.code, frame.text), frame.causes);
@@ -20,7 +19,7 @@ namespace quern::support {
 
 inline constexpr size_t kWireCausesBytesMax = 1024;
 
-// Returns at most kWireCausesBytesMax bytes. Most errors yield none, and nothing needs to be sent.
+// Returns at most kWireCausesBytesMax bytes. They are empty only for OK.
 std::string CausesToWire(const Status& status);
 
 // Returns a peer's `status` with the causes in `wire`, which is not trusted, and is empty if the peer
