@@ -181,7 +181,6 @@ class Context : public Spawner<Context> {
   //   RESOURCE_EXHAUSTED   Too many actors of that node are watched from here.
   //   DEADLINE_EXCEEDED    The node has not answered.
   //   CANCELLED            This actor is being stopped.
-  //   UNIMPLEMENTED        The node runs an older version.
   template <typename A, typename Api>
     requires internal::kHandlesTerminated<A>
   Status Watch(A& self, const Ref<Api>& ref) {

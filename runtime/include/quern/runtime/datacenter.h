@@ -52,7 +52,6 @@ class Datacenter {
   //   NOT_FOUND            No such datacenter or node hosts the kind.
   //   ALREADY_EXISTS       The name is taken.
   //   UNAVAILABLE          The datacenter or node cannot be reached, or is draining.
-  //   UNIMPLEMENTED        The node runs an older version, which ignores options.
   //   DEADLINE_EXCEEDED    The outcome is unknown.
   //   CANCELLED            The spawning actor is being stopped; the outcome is unknown.
   template <typename Api>

@@ -182,7 +182,6 @@ class Ref {
   //
   // For an actor on another node also:
   //   UNAVAILABLE          Its node is lost, and the actor with it.
-  //   UNIMPLEMENTED        Its node runs an older version; nothing has happened.
   Status StopAndWait(Duration timeout) const {
     if (!cell_) return absl::NotFoundError("stop: the Ref is empty");
     return cell_->StopAndWait(timeout);
@@ -199,7 +198,6 @@ class Ref {
   // most for the default timeout of asks. It suspends, or blocks a plain thread, and may fail with:
   //   UNAVAILABLE          The node cannot be reached; nothing has happened.
   //   DEADLINE_EXCEEDED    The outcome is unknown.
-  //   UNIMPLEMENTED        The node runs an older version; nothing has happened.
   Status Restart() const { return Request(internal::LifeOrder::kRestart); }
 
   // Asks the actor to handle no messages until it is resumed. Returns at once; the running

@@ -67,7 +67,6 @@ Status DeleteState(StateCatalog& catalog, const GrainId& id,
 // them, and returns how many have. Call it before a release that inserts, removes or reorders fields
 // (docs/use/codec.md). It activates the grains, and disturbs none that runs. It can be repeated.
 //   INVALID_ARGUMENT  The options name no kind.
-//   NOT_FOUND         A grain is on a node with an older version of Quern.
 StatusOr<size_t> AddLayouts(System& system, StateCatalog& catalog,
                             const StateTransferOptions& options);
 // The same for the given grains, whose store may have no catalog.

@@ -151,7 +151,6 @@ class System : public Spawner<System> {
   // Says where a grain or an actor is, why, and where it would go (placement.h). Never activates a
   // grain. Thread-safe. In a cluster it suspends a handler, and blocks a plain thread.
   //   NOT_FOUND            The Ref is empty.
-  //   FAILED_PRECONDITION  The node that knows runs an older version.
   //   UNIMPLEMENTED        This is a client.
   //   UNAVAILABLE          That node cannot be reached.
   //   DEADLINE_EXCEEDED    It has not answered within `timeout`; by default, that of asks.
@@ -183,7 +182,6 @@ class System : public Spawner<System> {
   //                        the Ref lacks a kKind or the Codec of a message.
   //   UNAVAILABLE          The node cannot be reached or is lost.
   //   DEADLINE_EXCEEDED    The node has not answered.
-  //   UNIMPLEMENTED        The node runs an older version, which cannot do that.
   //   CANCELLED            The calling actor is being stopped.
   template <typename Api>
   StatusOr<Ref<Api>> Find(std::string_view path,
