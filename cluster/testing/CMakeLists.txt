@@ -33,7 +33,6 @@ quern_cc_library(
     src/sim_lease_age.cc
     src/sim_net.cc
     src/sim_node.cc
-    src/sim_older_version.cc
     src/sim_oracles.cc
     src/sim_plane.cc
     src/sim_vanishing.cc

@@ -276,53 +276,6 @@ TEST(PeerLeaseTest, TheOperatorCanDeclareAClusterGoneThatRestartsElsewhere) {
   EXPECT_EQ(world.Finish(), "");
 }
 
-// ---- Members of an older version
-
-TEST(PeerLeaseTest, ItBeginsWhenTheLastOlderMemberHasGone) {
-  LongOutageWorld world(kThree, {.exit_provable = false, .older_version = true});
-  world.options().older_version = false;
-
-  for (const std::string& name : kThree) {
-    world.CutOff(kThree);
-    world.RunFor(3s);
-    EXPECT_EQ(world.counts().peer_leases, 0u);
-    world.CutOff(kThree, false);
-    world.node(name).Leave();
-    ASSERT_TRUE(world.RunUntil([&] { return world.node(name).left(); }, 5s));
-    ASSERT_TRUE(world.Start({name}));
-  }
-  world.RunFor(1s);
-  world.CutOff(kThree);
-
-  EXPECT_TRUE(world.ServeFor(kThree, 10s));
-  EXPECT_EQ(world.Finish(), "");
-}
-
-TEST(PeerLeaseTest, AnOlderMemberThatJoinsEvictsNoHolder) {
-  LongOutageWorld world(kThree);
-  world.CutOff({"a", "b"});
-  world.Split({"a", "b"}, {"c", "old"});
-
-  world.options().older_version = true;
-  world.Boot("old");
-
-  EXPECT_TRUE(world.ServeFor({"a", "b"}, 30s));
-  EXPECT_EQ(world.ViewOf("old").members.size(), 4u);
-  EXPECT_EQ(world.Finish(), "");
-}
-
-TEST(PeerLeaseTest, AfterAStepBackOlderMembersEvictANewOneAfterItsLease) {
-  LongOutageWorld world({"a", "b"});
-  world.options().older_version = true;
-  ASSERT_TRUE(world.Start({"old"}));
-  world.RunFor(1s);
-
-  world.Kill("a");
-  world.Kill("b");
-
-  EXPECT_LT(world.TimeUntilQuiet(), 3s);
-}
-
 // ---- A store that has lost writes
 
 TEST(PeerLeaseTest, ARecoveryTakesOneLeaseIfHalfOfTheMembersTakePart) {

@@ -73,7 +73,7 @@ const Member* HostSelector::LeastLoaded(std::vector<const Member*> candidates) {
 const HostSelector::Load& HostSelector::LoadOf(const Member& member) {
   Load& load = loads_[member.process_id];
   const Time now = core_.clock.Now();
-  if (now < load.stale_at || member.protocol_max == 0) return load;
+  if (now < load.stale_at) return load;
   load.stale_at = now + kLoadLifetime;
   v1::LoadRequest request;
   request.set_view_version(core_.version());

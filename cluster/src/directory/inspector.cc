@@ -35,12 +35,6 @@ void Inspector::Try(const std::shared_ptr<Search>& search) {
   const Member* const owner =
       core_.view == nullptr ? nullptr : core_.map.Owner(PartitionOf(search->id, *core_.view));
   if (owner == nullptr) return OnReply(search, absl::UnavailableError("no member is active"));
-  if (core_.view->Level() < 1) {
-    core_.executor.Cancel(search->timer);
-    return search->Finish(absl::FailedPreconditionError(
-        "look for " + search->id.ToString() + ": the member " + core_.view->Oldest()->node_id +
-        " runs an older version of Quern; upgrade all nodes first"));
-  }
   v1::InspectRequest request;
   request.set_view_version(core_.version());
   ToProto(search->id, request.mutable_grain());

@@ -10,9 +10,6 @@
 namespace quern::cluster::internal {
 namespace {
 
-// The protocol level from which a member takes the steps of others.
-constexpr uint32_t kPlacementStepsLevel = 5;
-
 // An eager grain needs DirectoryPort::OnHosted(), which runs on the executor.
 std::set<std::string_view> LazyKinds(const DirectoryCore& core) {
   std::set<std::string_view> kinds;
@@ -62,7 +59,6 @@ std::optional<LocalPermit::Plan> LocalPermit::PlanFor(const GrainId& id) const {
                   .host = hosts.size() == 1 ? hosts.front() : HostByHash(id, *view_, hosts)};
   for (const Member* member : {plan.owner, plan.host}) {
     if (member == nullptr || member->state != MemberState::kActive) return std::nullopt;
-    if (member != self_ && member->protocol_max < kPlacementStepsLevel) return std::nullopt;
   }
   if (counts_loads_ && plan.owner != plan.host) return std::nullopt;
   return plan;

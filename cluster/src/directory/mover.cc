@@ -36,7 +36,7 @@ void Mover::OnView(const View* before) {
     joiners_.insert(member.process_id);
     joined = true;
   }
-  if (joined || (before->Level() < 1 && !joiners_.empty())) StartAfter(kMoveDelay);
+  if (joined) StartAfter(kMoveDelay);
 }
 
 void Mover::Reset() {
@@ -49,7 +49,6 @@ void Mover::StartAfter(Duration delay) {
   if (timer_ != 0) core_.executor.Cancel(timer_);
   timer_ = core_.After(delay, [this] {
     timer_ = 0;
-    if (!IsDrained() && core_.view->Level() < 1) return;
     left_ = host_.hosted();
     Step();
   });

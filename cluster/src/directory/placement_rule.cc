@@ -14,15 +14,14 @@ namespace quern::cluster::internal {
 PlacementRule::PlacementRule(const DirectoryCore& core, std::string_view kind) {
   const auto& placement_of = core.options.placement_of;
   const Placement fixed = placement_of ? placement_of(kind) : Placement{};
-  const Member* latest = nullptr;
   for (const Member& member : core.view->members) {
     const KindPlacement* const announced = member.PlacementOf(kind);
     if (announced != nullptr) needs = announced->needs;
     if (!member.Hosts(kind) || !member.HasRole(fixed.role)) continue;
     if (!TakesGrains(*core.view, member, kind)) continue;
     candidates.push_back(&member);
-    if (member.protocol_max > 0) latest = &member;
   }
+  const Member* const latest = candidates.empty() ? nullptr : candidates.back();
   if (placement_of) {
     strategy = fixed.strategy;
     needs = fixed.role.empty() ? "" : "role " + fixed.role;

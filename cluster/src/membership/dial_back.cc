@@ -15,10 +15,8 @@ void DialBack::Start(Duration patience) {
 
 std::vector<Member> DialBack::Missing(const View& view) const {
   std::vector<Member> missing;
-  if (context_.options.self.protocol_max < kReachLevel) return missing;
   for (const Member& member : view.members) {
-    if (member.protocol_max < kReachLevel || member.departs()) continue;
-    if (member.state == MemberState::kJoining) continue;
+    if (member.departs() || member.state == MemberState::kJoining) continue;
     const auto found = asked_.find(member.process_id);
     if (found != asked_.end() && found->second.cleared) continue;
     if (!evictor_.leases().HasEnded(member) && !evictor_.IsGone(member)) missing.push_back(member);

@@ -253,8 +253,7 @@ StatusOr<bool> Joiner::AddSelf(v1::View* record, bool written_before) {
   attempted_.insert(self.incarnation);
   self.state = MemberState::kJoining;
   self.lease_length = context_.options.lease.length;
-  self.has_peer_lease = self.outage_max > Duration::zero() &&
-                        (view.members.empty() || view.Level() >= kPeerLeaseLevel);
+  self.has_peer_lease = self.outage_max > Duration::zero();
   FillMember(self, record->add_members());
   return true;
 }

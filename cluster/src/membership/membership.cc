@@ -72,9 +72,7 @@ class Membership::Impl {
     }
     if (Status valid = context_.options.lease.Validate(); !valid.ok()) return done(valid);
     context_.phase = Phase::kLeasing;
-    const bool speaks_it = self().protocol_max >= kPeerLeaseLevel;
-    context_.options.self.outage_max =
-        speaks_it ? context_.options.lease.outage_max : Duration::zero();
+    context_.options.self.outage_max = context_.options.lease.outage_max;
     joiner_.Start(timeout, [this, done = std::move(done)](const Status& status) {
       OnJoinEnded(status);
       done(status);
@@ -439,7 +437,7 @@ class Membership::Impl {
   internal::ViewTracker tracker_;
   internal::ViewWriter views_;
   internal::ServingTime serving_{context_, *observer_, [this] { return lease_->trouble(); }};
-  internal::PeerLeaseSwitch peer_switch_{context_, views_};
+  internal::PeerLeaseSwitch peer_switch_{context_};
   internal::PeerVoter voter_{context_, peer_switch_, tracker_};
   internal::PeerLease peer_lease_;
   internal::Evictor evictor_;

@@ -85,7 +85,6 @@ void PeerLease::Count() {
   }));
   const Time began = std::exchange(round_, std::nullopt)->began;
   AskAt(began + grant() / kRoundsPerGrant);
-  switch_.OnUsedUntil(began + context_.options.lease.length);
   won_(std::min(began + grant(), switch_.latest_end()));
 }
 

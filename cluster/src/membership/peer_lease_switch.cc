@@ -1,6 +1,5 @@
 #include "membership/peer_lease_switch.h"
 
-#include "view/view_record.h"
 #include "view/voters.h"
 
 namespace quern::cluster::internal {
@@ -10,7 +9,7 @@ void PeerLeaseSwitch::OnView(const View& view) {
   const bool is_on = self != nullptr && self->has_peer_lease;
   if (!is_on) state_.on_since_version = 0;
   if (is_on && state_.on_since_version == 0) state_.on_since_version = view.version;
-  state_.usable = is_on && self->state != MemberState::kJoining && view.Level() >= kPeerLeaseLevel;
+  state_.usable = is_on && self->state != MemberState::kJoining;
   state_.members_digest = DigestOfMembers(view);
 }
 
@@ -23,12 +22,6 @@ void PeerLeaseSwitch::OnRenewed(Time sent, uint64_t view_version) {
   if (was_away) state_.outage_ends = TimeAfter(now, times.length);
   state_.renewed_at = sent;
   state_.renewed_version = view_version;
-  if (context_.phase != Phase::kMember || state_.writing || !Switch(nullptr)) return;
-  state_.writing = true;
-  views_.Change(
-      times.renew_every,
-      [this](v1::View* record, bool) -> StatusOr<bool> { return Switch(record); },
-      [this](const Status&) { state_.writing = false; });  // the next renewal tries again
 }
 
 // A renewal after the switch shows that no member has taken the lease under the short length.
@@ -42,31 +35,6 @@ bool PeerLeaseSwitch::SeesOutage() const {
   const Time now = context_.clock.Now();
   return now >= TimeAfter(state_.renewed_at, times.renew_every + times.renew_timeout) ||
          now < state_.outage_ends;
-}
-
-bool PeerLeaseSwitch::HasToSwitch(const Member& member, uint32_t level, bool is_coordinator) const {
-  if (level >= kPeerLeaseLevel) {
-    return is_coordinator && !member.has_peer_lease && member.outage_max > Duration::zero();
-  }
-  return member.has_peer_lease && member.process_id == context_.self() &&
-         context_.clock.Now() >= state_.used_until;
-}
-
-bool PeerLeaseSwitch::Switch(v1::View* record) const {
-  const View& view = *context_.view;
-  const uint32_t level = view.Level();
-  const Member* const coordinator = view.Coordinator();
-  const bool is_coordinator = coordinator != nullptr && coordinator->process_id == context_.self();
-  bool found = false;
-  for (const Member& member : view.members) {
-    if (!HasToSwitch(member, level, is_coordinator)) continue;
-    found = true;
-    if (record == nullptr) break;
-    Member switched = member;
-    switched.has_peer_lease = !member.has_peer_lease;
-    FillLeaseLengths(switched, FindMember(record, member.process_id));
-  }
-  return found;
 }
 
 }  // namespace quern::cluster::internal

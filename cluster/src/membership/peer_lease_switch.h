@@ -1,34 +1,23 @@
-// Decides whether this process takes part in peer leases, and keeps its entry in the view in line with
-// that.
-//
-// Members below kPeerLeaseLevel evict after the lease length in the view, and ask for no promises. So a
-// peer lease counts only after the view names a length that covers it (Member::has_peer_lease). The
-// coordinator writes that when the last such member has gone. If one returns, each member takes it back
-// for itself, once nothing that it has given or received lasts any more.
+// Decides whether this process takes part in peer leases. A peer lease counts only after the view names a
+// length that covers it (Member::has_peer_lease).
 
 #ifndef QUERN_CLUSTER_SRC_MEMBERSHIP_PEER_LEASE_SWITCH_H_
 #define QUERN_CLUSTER_SRC_MEMBERSHIP_PEER_LEASE_SWITCH_H_
 
-#include <algorithm>
 #include <cstdint>
 
 #include "membership/context.h"
-#include "membership/view_writer.h"
 
 namespace quern::cluster::internal {
 
 class PeerLeaseSwitch {
  public:
-  PeerLeaseSwitch(MembershipContext& context, ViewWriter& views)
-      : context_(context), views_(views) {}
+  explicit PeerLeaseSwitch(MembershipContext& context) : context_(context) {}
 
   void OnView(const View& view);
 
   // Records a successful renewal, which was sent at `sent` under that version of the view.
   void OnRenewed(Time sent, uint64_t view_version);
-
-  // Records that an acknowledgement given or received by this process matters until then.
-  void OnUsedUntil(Time until) { state_.used_until = std::max(state_.used_until, until); }
 
   // Ends the participation of this incarnation.
   void End() { state_.ended = true; }
@@ -57,19 +46,10 @@ class PeerLeaseSwitch {
     bool usable = false;            // in the present view
     uint64_t members_digest = 0;
     Time outage_ends = Time::min();
-    Time used_until = Time::min();
-    bool writing = false;
     bool ended = false;
   };
 
-  // Returns true if the entry of `member` in a view of that level is for this process to change.
-  bool HasToSwitch(const Member& member, uint32_t level, bool is_coordinator) const;
-  // Changes the entries that are wrong in the present view, unless `record` is null. Returns true if
-  // there are any.
-  bool Switch(v1::View* record) const;
-
   MembershipContext& context_;
-  ViewWriter& views_;
   State state_;
 };
 

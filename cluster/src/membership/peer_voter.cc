@@ -33,9 +33,8 @@ void PeerVoter::OnRequest(const remoting::NodeIdentity& from, const v1::PeerLeas
   const Member* const member = context_.view->Find(from.process_id);
   const bool barred = Bars(from.process_id) && !Injected(ProtocolFault::kBreakPromise);
   if (member == nullptr || barred || !switch_.IsOn() || !switch_.SeesOutage()) return;
-  const Time until = TimeAfter(context_.clock.Now(), context_.LeaseLengthOf(*member));
-  acknowledged_until_[from.process_id] = until;
-  switch_.OnUsedUntil(until);
+  acknowledged_until_[from.process_id] =
+      TimeAfter(context_.clock.Now(), context_.LeaseLengthOf(*member));
   reply.set_round(request.round());
   for (const auto& [process, promised] : promises_) {
     if (process != from.process_id) reply.add_barred(ToBytes(process));

@@ -6,7 +6,6 @@
 namespace quern::cluster::internal {
 
 void ReachMonitor::OnView(const View& view) {
-  if (context_.options.self.protocol_max < kReachLevel) return;
   std::map<remoting::ProcessId, Peer> earlier = std::exchange(peers_, {});
   for (const Member& member : view.members) {
     const remoting::ProcessId& process = member.process_id;

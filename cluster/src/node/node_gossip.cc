@@ -104,7 +104,6 @@ Status NodeGossip::Start() {
   return absl::OkStatus();
 }
 
-// Members below kReachLevel do not dial a joiner back, but their gossip does.
 Status NodeGossip::AwaitPeers() {
   const bool has_keys = !context_.options.security.key_file.empty();
   RunAndWait(*context_.io, has_keys ? kFirstJoinPatienceWithKeys : kFirstJoinPatience,

@@ -48,7 +48,7 @@ bool EagerRestorer::IsResponsible() const {
   for (const Member& member : view_->members) {
     if (coordinator == nullptr && member.drained) coordinator = &member;  // all are drained
   }
-  return coordinator != nullptr && coordinator->process_id == self_ && view_->Level() >= 1 &&
+  return coordinator != nullptr && coordinator->process_id == self_ &&
          std::ranges::any_of(view_->members, [](const Member& member) {
            return std::ranges::any_of(member.placements, &KindPlacement::eager);
          });

@@ -76,7 +76,6 @@ class Storm {
     if (loss_ != Loss::kNone) LoseLater();
     sim_.RunFor(options_.storm);
     stormy_ = false;
-    sim_.options().older_version = false;
     for (const std::string& name : names_) sim_.Kill(TwinOf(name));
     if (loss_ != Loss::kNone && !sim_.options().recovers) RestartAll();
     sim_.HealAll();
@@ -273,8 +272,6 @@ class Storm {
       SplitLater();
       SimOptions& options = sim_.options();
       options.new_hosts = splits_->Below(2) == 0;
-      // An older node cannot recover a store in the simulator, which hides fields only in views.
-      options.older_version = loss_ == Loss::kNone && splits_->Below(12) == 0;
       const uint64_t kind = splits_->Below(8);
       if (kind < 6) return Split(kind);
       for (uint64_t i = splits_->Below(3); i < 3 && names_.size() < kNodesWithJoinersMax; ++i) {

@@ -8,7 +8,6 @@
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/cluster/wire_convert.h"
 #include "sim_caller.h"
-#include "sim_older_version.h"
 
 namespace quern::testing {
 namespace {
@@ -42,8 +41,7 @@ SimNode::SimNode(SimWorld world, std::string name, uint64_t seed, const SimNode*
       records_(Connect(world_, name_, *executor_)),
       leases_(Connect(world_, name_ + ".lease", *executor_)),
       state_records_(Connect(world_, name_ + ".state", *executor_)),
-      blind_(world_.options.blind_saves ? std::make_unique<BlindSaves>(*state_records_) : nullptr),
-      older_(is_older_ ? OlderVersionOf(*records_) : nullptr) {
+      blind_(world_.options.blind_saves ? std::make_unique<BlindSaves>(*state_records_) : nullptr) {
   cluster::ControlPlane& plane =
       blind_ ? *blind_ : static_cast<cluster::ControlPlane&>(*state_records_);
   if (world_.options.guards_store) {
@@ -98,9 +96,8 @@ void SimNode::CreateProtocols(const cluster::StoreIdentity& store) {
   membership.record_timeout = std::chrono::milliseconds(200);
   membership.silent_members_are_gone = silent_are_gone_;
   membership.trust_connection_resets = world_.options.exit_provable;
-  cluster::ControlPlane* const records = is_older_ ? older_.get() : records_.get();
   membership_ = std::make_unique<cluster::Membership>(
-      membership, *records, *leases_, *executor_, world_.time, *random_, NullLogger(), this, this);
+      membership, *records_, *leases_, *executor_, world_.time, *random_, NullLogger(), this, this);
 }
 
 SimNode::~SimNode() {
@@ -144,7 +141,7 @@ cluster::Member SimNode::Self() const {
   self.address = self.bound_address = endpoint_->identity.advertised_address;
   self.kinds = {"sim"};
   self.gossips = true;
-  self.protocol_max = is_older_ ? cluster::kPeerLeaseLevel - 1 : cluster::kProtocolLevelMax;
+  self.protocol_max = cluster::kProtocolLevelMax;
   self.host_name = host_name_;
   self.boot_id = machine_;
   self.exit_provable = world_.options.exit_provable;
@@ -252,10 +249,7 @@ void SimNode::Ask(const GrainId& id, Duration timeout, std::function<void(Status
 void SimNode::OnMessage(const remoting::NodeIdentity& from, const remoting::SystemBody& body,
                         const remoting::NetworkHandler::ReplySystem& reply) {
   if (cluster::Membership::Handles(body.type)) {
-    const bool is_new = body.type.find(".PeerLease") != std::string::npos ||
-                        body.type.find(".Promise") != std::string::npos;
-    if (is_older_ && is_new) return;
-    return membership_->OnMessage(from, is_older_ ? Translated(body) : body);
+    return membership_->OnMessage(from, body);
   }
   if (cluster::GrainDirectory::Handles(body.type)) return directory_->OnMessage(from, body, reply);
   cluster::v1::ActivateRequest ask;
@@ -271,7 +265,7 @@ void SimNode::OnMessage(const remoting::NodeIdentity& from, const remoting::Syst
 
 void SimNode::SendToMember(const remoting::PeerAddress& to, remoting::SystemBody body) {
   if (body.type.find(".PeerLease") != std::string::npos) ++world_.counts.peer_lease_messages;
-  world_.net.Send(process(), to, is_older_ ? Translated(std::move(body)) : std::move(body));
+  world_.net.Send(process(), to, std::move(body));
 }
 
 void SimNode::ProbeMember(const remoting::PeerAddress& member, Duration timeout,

@@ -39,8 +39,6 @@ void AddGateways(const cluster::ViewInfo& view, Authorship& author) {
   }
 }
 
-constexpr uint32_t kActorKindsLevel = 5;  // from which members set KindPlacement::is_actor
-
 // Where members disagree about a scope, the highest one counts, as in KindScopes.
 void AddKinds(const std::vector<const MemberInfo*>& members, DatacenterInfo& info) {
   std::map<std::string, GrainScope> scopes;
@@ -96,7 +94,6 @@ Authorship AuthorshipOf(const NodeOptions& options, const cluster::ViewInfo& vie
   info.claims_homes =
       options.homes.claims && std::ranges::all_of(view.members, &MemberInfo::knows_homes);
   AddKinds(active, info);
-  if (view.level < kActorKindsLevel) info.automatic_kinds.clear();
   AddGateways(view, author);
   return author;
 }

@@ -15,14 +15,8 @@ namespace quern::cluster {
 inline constexpr size_t kMembersMax = 1024;
 
 // The protocol levels that this version speaks (proto/README.md).
-inline constexpr uint32_t kProtocolLevelMin = 0;
+inline constexpr uint32_t kProtocolLevelMin = 5;
 inline constexpr uint32_t kProtocolLevelMax = 5;
-
-// The protocol level from which members serve on a peer lease while the control plane is away.
-inline constexpr uint32_t kPeerLeaseLevel = 2;
-
-// The protocol level from which a member dials joiners back, and reports the members that it cannot reach.
-inline constexpr uint32_t kReachLevel = 3;
 
 // The protocol level from which the schedules of global grains belong to their homes, once it is final.
 inline constexpr uint32_t kHomeSchedulesLevel = 4;

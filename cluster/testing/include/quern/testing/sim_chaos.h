@@ -28,7 +28,7 @@ struct ChaosOptions {
   uint64_t nodes = 0;       // 0: two to five, by the seed
   bool store_loses = true;  // in two seeds of five, once; in a third, some records vanish
   // Adds long outages of the control plane for all nodes or a group, splits of the network, new nodes,
-  // restarts on other hosts and in an older version.
+  // and restarts on other hosts.
   bool outages = false;
 };
 

@@ -38,9 +38,8 @@ struct SimOptions {
   bool opens_store = false;
   // With opens_store: nodes recover a store that has lost writes, as a ClusterNode does by default.
   bool recovers = false;
-  // These three hold for the nodes that boot from now on.
+  // These two hold for the nodes that boot from now on.
   bool new_hosts = false;      // a node runs on another host than its predecessor
-  bool older_version = false;  // it knows nothing of peer leases
   bool silent_members_are_gone = false;
 
   bool guards_store = false;  // each node has a cluster::StoreGuard, as a ClusterNode does
@@ -152,7 +151,6 @@ class SimNode : public cluster::MembershipPort,
   const std::string member_name_;
   const std::string machine_;
   const std::string host_name_;
-  const bool is_older_ = world_.options.older_version;
   const bool silent_are_gone_ = world_.options.silent_members_are_gone;
   const std::unique_ptr<Random> random_;
   int processes_ = 0;
@@ -163,7 +161,6 @@ class SimNode : public cluster::MembershipPort,
   const std::unique_ptr<SimPlane> leases_;
   const std::unique_ptr<SimPlane> state_records_;
   const std::unique_ptr<cluster::ControlPlane> blind_;  // over state_records_; may be null
-  const std::unique_ptr<cluster::ControlPlane> older_;  // over records_; may be null
   std::shared_ptr<cluster::StoreGuard> guard_;          // may be null; shared with state_
   std::unique_ptr<cluster::ControlPlaneStateStore> state_;
   std::unique_ptr<SimCaller> caller_;
