@@ -156,9 +156,7 @@ class HeldLocator : public Locator {
     if (id.key != "a" && !id.key.starts_with("held-")) return done(elsewhere_);
     held_.push_back(std::move(done));
   }
-  std::optional<uint32_t> LevelOf(const remoting::ProcessId&) override { return level_; }
-  bool MayFindHostsBelow(uint32_t) override { return true; }
-  void SetLevel(std::optional<uint32_t> level) { level_ = level; }
+  bool IsMemberSince(const remoting::ProcessId&, uint64_t) override { return true; }
   void MoveTo(uint64_t counter) { here_.epoch.counter = counter; }
   void Fail(const Status& why) {
     for (const auto& done : std::exchange(held_, {})) done(why);
@@ -249,35 +247,6 @@ class GrainCallerTest : public ::testing::Test, public MessageRouter {
   Ref<DoerApi> doer_;
   Ref<LineApi> kept_ = system_.Grain<LineApi>("a");
 };
-
-TEST_F(GrainCallerTest, ACallWithAKeyIsNotSentToAHostThatIgnoresKeys) {
-  const auto far = system_.Grain<LineApi>("far");
-  locator_.SetLevel(2);
-  far.Tell(std::string("1"));
-  executor_.RunAll();
-  const HeaderScope key({{kIdempotencyKeyHeader, "k"}});
-
-  ASSERT_EQ(far.Tell(std::string("2")), TellResult::kUnreachable);
-  EXPECT_EQ(far.Ask(std::string("3")).code(), absl::StatusCode::kFailedPrecondition);
-  locator_.SetLevel(4);
-  far.Tell(std::string("4"));
-
-  EXPECT_EQ(network_.told, "14");
-}
-
-TEST_F(GrainCallerTest, AHostOutsideTheViewIsProbedBeforeItGetsAKey) {
-  const auto far = system_.Grain<LineApi>("far");
-  locator_.SetLevel(std::nullopt);
-  network_.refusal = absl::NotFoundError("no such message");
-  far.Tell(std::string("1"));
-  const HeaderScope key({{kIdempotencyKeyHeader, "k"}});
-
-  far.Tell(std::string("2"));
-  executor_.RunAll();
-
-  ASSERT_EQ(network_.told, "1");
-  EXPECT_EQ(far.Ask(std::string("3")).code(), absl::StatusCode::kFailedPrecondition);
-}
 
 TEST_F(GrainCallerTest, ABurstOfTellsIsLocatedInPortions) {
   for (int key = 0; key < 10'000; ++key) {

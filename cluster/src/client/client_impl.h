@@ -46,12 +46,6 @@ class ClientImpl : public Client,
   // ---- Everything below, except StartNetwork() and AwaitMembers(): executor only
 
   // Locator
-  std::optional<uint32_t> LevelOf(const remoting::ProcessId& process) override {
-    const std::optional<uint32_t> level = context_.LevelOf(process);
-    return level == 0U ? std::nullopt
-                       : level;  // an older node lists the members without their levels
-  }
-  bool MayFindHostsBelow(uint32_t /*level*/) override { return true; }
   void FlushLost(const GrainId& id, const Location& route,
                  std::function<void(bool)>&& done) override {
     receiver_->lost_routes().Flush(id, route, std::move(done));

@@ -15,12 +15,6 @@
 namespace quern::cluster {
 namespace {
 
-[[gnu::cold]] void FailForOlderHost(const GrainId& id, RemoteMessage& message) {
-  std::move(message).Fail(absl::FailedPreconditionError(
-      "the call has an idempotency key, but the node of " + id.ToString() +
-      " runs an older Quern, which would ignore it: finish the upgrade first"));
-}
-
 // Returns true if a later activation of its sender may run, and yet cannot overtake the call.
 bool IsFlushed(const GrainCall& call, const WaitingLine& line) {
   return call.flushed || line.HasEnded(call.message.sender());
@@ -40,13 +34,6 @@ void FenceHere(GrainCall& call, const WaitingLine& line) {
 }
 
 }  // namespace
-
-inline bool CallSender::WouldLoseKey(OutgoingMessage& out,
-                                     const remoting::PeerAddress& host) const {
-  const Headers& headers = out.wire().headers;
-  return !headers.empty() && !headers.Find(kIdempotencyKeyHeader).empty() &&
-         keys_->IsMissingAt(host.process_id);
-}
 
 bool CanBeOvertaken(const RemoteMessage& message) {
   return !message.expects_reply() || quern::internal::AskerContinues(message);
@@ -100,10 +87,6 @@ TellResult CallSender::TellThere(const GrainId& id, RemoteMessage& message,
 TellResult CallSender::TellThere(OutgoingMessage& out, const GrainId& id, RemoteMessage& message,
                                  const Location& location, IfFull if_full) {
   out.SetGrain(id, location.epoch);
-  if (WouldLoseKey(out, location.peer)) {
-    FailForOlderHost(id, message);
-    return TellResult::kUnreachable;
-  }
   const TellResult sent = out.Tell(location.peer, message, if_full);
   if (sent == TellResult::kUnreachable &&
       out.wire().body.size() <= parts_.network.message_bytes_max()) {
@@ -134,7 +117,6 @@ void CallSender::AskThere(OutgoingMessage& out, GrainCallPtr call, const Locatio
   // ask by its number. If it does so at this very moment, the handler runs until the deadline.
   if (call->message.given_up()) return;
   if (!out.encoded().ok()) return std::move(call->message).Fail(out.encoded());
-  if (WouldLoseKey(out, location.peer)) return FailForOlderHost(call->id, call->message);
   std::vector<std::string>& chain = out.wire().call_chain;
   // An ask that has missed several activations is forwarded like a tell. It then has a place in the host's line,
   // and no longer competes with newer asks for each activation.
@@ -161,10 +143,6 @@ void CallSender::AskTogether(remoting::PeerAddress peer, std::vector<GrainCallPt
   OutgoingMessage last(parts_.network, calls->back()->message);  // has the latest deadline
   if (!last.encoded().ok()) {
     for (const GrainCallPtr& call : *calls) std::move(call->message).Fail(last.encoded());
-    return;
-  }
-  if (WouldLoseKey(last, peer)) {
-    for (const GrainCallPtr& call : *calls) FailForOlderHost(call->id, call->message);
     return;
   }
   last.SetGrain(calls->front()->id, Epoch());

@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "node/grain_call.h"
-#include "node/key_support.h"
 #include "node/outgoing_message.h"
 #include "node/relayed_asks.h"
 #include "node/waiting_line.h"
@@ -42,7 +41,6 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
       : options_(options), parts_(std::move(parts)), locations_(options.locations_max) {}
 
   LocationCache& locations() { return locations_; }
-  KeySupport& keys() { return *keys_; }
   RelayedAsks& relayed() { return *relayed_; }
   // Returns the number of tells that SendLine() has failed.
   uint64_t dropped_tells() const { return dropped_tells_; }
@@ -99,8 +97,6 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   std::optional<Duration> DeliverLineHere(WaitingLine& line, const Location& location);
   std::optional<Duration> FollowEnded(GrainCall& call, const Epoch& ended, bool progress);
   std::optional<Duration> PauseForRoom(GrainCall& call, bool progress) const;
-  // Returns true if the message has an idempotency key, which that host would ignore.
-  bool WouldLoseKey(OutgoingMessage& out, const remoting::PeerAddress& host) const;
   // Fails the call if it has `crossed` a term that is no longer admitted.
   bool RefuseHere(GrainCall& call, uint64_t crossed);
   void Claim(GrainCallPtr call, const Location& host, const std::string& token);
@@ -113,8 +109,6 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   const GrainCaller::Options options_;
   const Parts parts_;
   // Its callbacks hold it weakly.
-  const std::shared_ptr<KeySupport> keys_ =
-      std::make_shared<KeySupport>(parts_.locator, parts_.network);
   const std::shared_ptr<RelayedAsks> relayed_ = std::make_shared<RelayedAsks>(
       RelayedAsks::Parts{options_, parts_.network, parts_.executor, parts_.clock,
                          std::bind_front(&CallSender::Claim, this)});

@@ -130,7 +130,7 @@ bool LineDriver::HasStopped(const GrainId& id) {
 bool LineDriver::MayHaveLostItsHost(const WaitingLine& line) const {
   const Location* const location = line.location();
   return location != nullptr && !location->is_local && location->epoch.home_term == 0 &&
-         line.OldestRoute() == nullptr && !locator_.LevelOf(location->peer.process_id).has_value();
+         line.OldestRoute() == nullptr && !locator_.IsMember(location->peer.process_id);
 }
 
 // After a stop, GetInLine() fails the call.
@@ -281,7 +281,7 @@ void LineDriver::Resolve(const GrainId& id) {
   }
   const Time deadline = SearchDeadline(until, clock_.Now());
   if (inspect == nullptr)
-    return sender_->keys().Locate(id, stale, deadline, OnLocated(id, until, /*is_attempt=*/false));
+    return locator_.Locate(id, stale, deadline, OnLocated(id, until, /*is_attempt=*/false));
   (*inspect)(id, deadline, [weak = weak_from_this(), id](const StatusOr<Location>& found) {
     if (const auto self = weak.lock()) self->OnInspected(id, found);
   });

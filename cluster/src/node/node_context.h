@@ -1,7 +1,7 @@
 // The objects that all parts of a Node use. NodeImpl owns it, and creates it first.
 //
 // Any thread may use the options, the fence, the executor and the network. The view is for the
-// executor only, except through IsMemberSince() and LevelOf().
+// executor only, except through IsMemberSince().
 
 #ifndef QUERN_CLUSTER_SRC_NODE_NODE_CONTEXT_H_
 #define QUERN_CLUSTER_SRC_NODE_NODE_CONTEXT_H_
@@ -35,13 +35,6 @@ struct NodeContext {
   bool IsMemberSince(const remoting::ProcessId& member, uint64_t view_version) {
     const absl::MutexLock lock(&view_mutex);
     return view != nullptr && view->version >= view_version && view->Find(member) != nullptr;
-  }
-
-  // Acts as Locator::LevelOf(). Thread-safe.
-  std::optional<uint32_t> LevelOf(const remoting::ProcessId& member) {
-    const absl::MutexLock lock(&view_mutex);
-    const Member* const found = view == nullptr ? nullptr : view->Find(member);
-    return found == nullptr ? std::nullopt : std::optional(found->protocol_max);
   }
 
   // Returns the other members and the outsiders.

@@ -88,14 +88,8 @@ class NodeImpl : public Node,
   bool IsMemberSince(const remoting::ProcessId& process, uint64_t view_version) override {
     return context_.IsMemberSince(process, view_version);
   }
-  std::optional<uint32_t> LevelOf(const remoting::ProcessId& process) override {
-    return context_.LevelOf(process);
-  }
   bool IsFormerHolderUnreachable(uint64_t term) override {
     return options_.extension != nullptr && options_.extension->IsFormerHolderUnreachable(term);
-  }
-  bool MayFindHostsBelow(uint32_t level) override {
-    return options_.extension != nullptr && options_.extension->MayFindHostsBelow(level);
   }
   // Without the lease of its home, the next holder may have asked for forwarders already.
   Epoch HostedHere(const GrainId& id) override {

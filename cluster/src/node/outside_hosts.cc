@@ -18,7 +18,7 @@ constexpr size_t kOutsideHostsMax = 4096;
 }  // namespace
 
 OutsideHosts::State OutsideHosts::Follow(const remoting::ProcessId& host) {
-  if (parts_.locator.LevelOf(host).has_value()) return State::kReached;
+  if (parts_.locator.IsMember(host)) return State::kReached;
   if (!reports_losses_.has_value()) {
     reports_losses_ = remoting::ObserveLaneLosses(
         parts_.network, [weak = weak_from_this()](const remoting::ProcessId& lost) {

@@ -73,9 +73,6 @@ class Extension final : public cluster::NodeExtension {
     if (closed_ || locator_ == nullptr) return Locate(id, stale, deadline, std::move(done));
     locator_->LocateForLastHandler(id, stale, deadline, std::move(done));
   }
-  bool MayFindHostsBelow(uint32_t level) override {
-    return !closed_ && gateways_ != nullptr && gateways_->MayHaveNodesBelow(level);
-  }
   bool NeedsTerm(const GrainId& id) override {
     return closed_ || finder_ == nullptr || finder_->IsGlobal(id);
   }

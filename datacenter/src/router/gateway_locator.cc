@@ -67,11 +67,6 @@ void Gateways::CallOnce(const std::string& datacenter, const remoting::SystemBod
   Begin({datacenter, body, deadline, std::move(done), Registry::Purpose::kAny, /*once=*/true});
 }
 
-bool Gateways::MayHaveNodesBelow(uint32_t level) const {
-  return std::ranges::any_of(
-      registry_.All(), [level](const DatacenterInfo& info) { return info.accepted_level < level; });
-}
-
 void Gateways::Begin(Attempt attempt) {
   if (stopped_) {
     return attempt.done(

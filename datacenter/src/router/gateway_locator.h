@@ -49,9 +49,6 @@ class Gateways {
   // end.
   void Stop() { stopped_ = true; }
 
-  // Returns true if a datacenter may still run, or return to, a version below this protocol level.
-  bool MayHaveNodesBelow(uint32_t level) const;
-
  private:
   struct Attempt;
   using AttemptPtr = std::shared_ptr<Attempt>;  // shared with its request
@@ -81,7 +78,6 @@ class GatewayLocator : public cluster::Locator {
 
   void Locate(const GrainId& id, const Epoch& stale, Time deadline,
               std::function<void(StatusOr<cluster::Location>)> done) override;
-  bool MayFindHostsBelow(uint32_t level) override { return gateways_.MayHaveNodesBelow(level); }
 
  private:
   const HomeRule home_;

@@ -60,11 +60,7 @@ class Locator {
   virtual bool IsMemberSince(const remoting::ProcessId& /*process*/, uint64_t /*view_version*/) {
     return false;
   }
-
-  // Returns the highest protocol level of a member, if it is known. Thread-safe.
-  virtual std::optional<uint32_t> LevelOf(const remoting::ProcessId& /*process*/) {
-    return std::nullopt;
-  }
+  bool IsMember(const remoting::ProcessId& process) { return IsMemberSince(process, 0); }
 
   // Calls `done` with true once the messages of a route whose flush has failed have arrived or never will, and with
   // false if its process may still forward some. Executor only.
@@ -79,9 +75,6 @@ class Locator {
   // Returns false if a forwarded tell that was accepted in this term of its grain's home must not reach a later term,
   // because later tells of its sender may have arrived there. Thread-safe.
   virtual bool AdmitsForwarded(uint64_t /*term*/) { return true; }
-
-  // Returns true if a host for which LevelOf() has no answer may lack this level. Executor only.
-  virtual bool MayFindHostsBelow(uint32_t /*level*/) { return false; }
 
   // Finds or places a grain on this thread, if that needs no executor. Otherwise returns false, and Locate() is
   // called. `done` is as there, but may get a location on any thread, even within the call. So it may get
