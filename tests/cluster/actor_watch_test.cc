@@ -102,7 +102,6 @@ class World {
  public:
   bool reachable = true;
   bool is_member = true;
-  bool is_old = false;
   Actors actors{{".1/a", ".2/b"}};
   ActorWatches watches{Calls(), [this](const remoting::ProcessId&) { return is_member; },
                        *executor_};
@@ -131,7 +130,6 @@ class World {
   bool Loses() { return loses_ && random_->Below(3) == 0; }
 
   StatusOr<SystemBody> AtWatched(const SystemBody& body) {
-    if (is_old) return absl::UnimplementedError("unknown system message " + body.type);
     const StatusOr<WatchOrder> order = ReadWatchOrder(body);
     if (!order.ok()) return order.status();
     const StatusOr<WatchState> state = watchers.OnOrder(kWatching, *order);
@@ -238,15 +236,6 @@ TEST(ActorWatchTest, AMemberThatCannotBeReachedIsAskedAgain) {
   world.time.RunFor(5s);
 
   EXPECT_THAT(*watch.events, ElementsAre("begun"));
-}
-
-TEST(ActorWatchTest, AnOlderNodeIsNamedAsTheReason) {
-  World world;
-  world.is_old = true;
-  const auto watch = world.Watch(".1/a");
-  world.time.RunFor(1s);
-
-  EXPECT_THAT(*watch.events, ElementsAre(HasSubstr("older version")));
 }
 
 TEST(ActorWatchTest, AWatchCanEndBeforeTheActor) {

@@ -75,13 +75,6 @@ TEST(ActorWireTest, ChangedBytesAreReadOrRefused) {
   EXPECT_GT(read, 0u);
 }
 
-TEST(ActorWireTest, AnAnswerThatAnOlderNodeGaveSaysSo) {
-  const Status old = ReadFoundActor(absl::UnimplementedError("unknown system message")).status();
-
-  EXPECT_TRUE(absl::IsUnimplemented(old));
-  EXPECT_THAT(std::string(old.message()), HasSubstr("older version"));
-}
-
 TEST(ActorWireTest, OlderNodesUnderstandASpawnWithoutOptions) {
   SpawnOrder order;
   order.request.set_kind("reader");

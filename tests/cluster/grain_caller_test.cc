@@ -117,8 +117,7 @@ class TakingNetwork : public remoting::Network {
     return TellResult::kAccepted;
   }
   void Ask(const remoting::PeerAddress&, remoting::UserMessage message,
-           std::function<void(remoting::UserReply)> done) override {
-    if (refusal.has_value()) return done({.status = *refusal, .from_peer = true});
+           std::function<void(remoting::UserReply)>) override {
     asked.push_back(std::move(message));
   }
   void SendSystem(const remoting::PeerAddress&, remoting::SystemBody) override {}
@@ -137,7 +136,6 @@ class TakingNetwork : public remoting::Network {
 
   std::vector<remoting::UserMessage> asked;
   std::string told;               // the last byte of each tell
-  std::optional<Status> refusal;  // of each ask
   size_t credits = SIZE_MAX;
 
  private:
@@ -174,7 +172,6 @@ class HeldLocator : public Locator {
   }
 
  private:
-  std::optional<uint32_t> level_ = 4;
   Location here_;
   Location elsewhere_;
   std::vector<std::function<void(StatusOr<Location>)>> held_;

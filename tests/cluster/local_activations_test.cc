@@ -21,7 +21,7 @@ class LocalWorld : public Cluster {
     its.local = std::make_shared<internal::LocalActivations>(
         std::bind_front(&Node::Activate, &added),
         std::shared_ptr<Executor>(added.executor.get(), [](Executor*) {}), time);
-    added.member.protocol_max = level;
+    added.member.protocol_max = kProtocolLevelMax;
     placers[name] = std::make_shared<internal::WorkerPlacer>(internal::WorkerPlacer::Parts{
         its.local, time, [this, name](const GrainId&) { return terms[name]; },
         std::bind_front(&LocalWorld::Ask, this)});
@@ -67,7 +67,6 @@ class LocalWorld : public Cluster {
 
   std::map<std::string, std::shared_ptr<internal::WorkerPlacer>> placers;
   std::map<std::string, uint64_t> terms;
-  uint32_t level = 0;  // of the members that are added; at 0 they take no steps for each other
   // Returns how long a step is under way to a member.
   std::function<Duration(const std::string&)> delay = [](const std::string&) {
     return milliseconds(1);
@@ -113,7 +112,6 @@ class LocalActivationsTest : public ::testing::Test {
 
   // Starts the members "caller", "owner" and "host", and returns a grain for which they are that.
   GrainId StartThreeParts() {
-    world_.level = kProtocolLevelMax;
     world_.AddWithTable("host");
     for (const char* name : {"caller", "owner"}) world_.AddWithTable(name).member.kinds.clear();
     world_.Settle({"caller", "owner", "host"});
@@ -156,25 +154,6 @@ TEST_F(LocalActivationsTest, EachActivationHasAHigherEpochWhoeverPlacesIt) {
   }
 
   EXPECT_EQ(a.directory->stats().hosted, 0);
-}
-
-TEST_F(LocalActivationsTest, AmongOlderMembersAnOwnerTakesOnlyTheGrainsThatItHosts) {
-  const auto hosts = [](bool tries) {
-    LocalWorld world;
-    for (const char* name : {"a", "b", "c"}) world.AddWithTable(name);
-    world.Settle({"a", "b", "c"});
-    std::set<int> on_a;
-    for (int i = 0; i < 200; ++i) {
-      const bool owns =
-          OwnerOf(PartitionOf(Cart(i), *world.current), *world.current)->node_id == "a";
-      if (tries ? world.Try("a", Cart(i)) != nullptr : owns && world.Locate("a", Cart(i))->is_local)
-        on_a.insert(i);
-    }
-    return on_a;
-  };
-
-  EXPECT_EQ(hosts(true), hosts(false));
-  EXPECT_FALSE(hosts(true).empty());
 }
 
 TEST_F(LocalActivationsTest, NothingIsPlacedWhenTheOwnerWouldNotPlaceIt) {
@@ -312,7 +291,6 @@ TEST_F(LocalActivationsTest, CloseReleasesACallerThatWaits) {
 TEST_F(LocalActivationsTest, WorkersPlaceEachGrainWhereItsOwnerWould) {
   LocalWorld plain;
   for (LocalWorld* world : {&world_, &plain}) {
-    world->level = kProtocolLevelMax;
     for (const char* name : {"a", "b", "c"}) world->AddWithTable(name);
     world->Settle({"a", "b", "c"});
   }
@@ -411,7 +389,6 @@ TEST_F(LocalActivationsTest, TheGrantOfACallerThatCrashesIsForgotten) {
 class LocalStorm {
  public:
   explicit LocalStorm(uint64_t seed) : random_(SeededRandom(seed)) {
-    world_.level = seed % 4 == 0 ? 0 : kProtocolLevelMax;
     world_.delay = [this](const std::string&) {
       return milliseconds(random_->Below(random_->Below(4) == 0 ? 600 : 5));
     };

@@ -74,12 +74,6 @@ TEST(MemberListTest, MalformedMessagesAreRefused) {
   EXPECT_TRUE(absl::IsDataLoss(ReadMembers(answer).status())) << "a view without a version";
 }
 
-TEST(MemberListTest, TheErrorForNodesOfAnOlderVersionSaysSo) {
-  const Status refused = absl::PermissionDeniedError("MembersRequest is for members");
-
-  EXPECT_TRUE(absl::IsUnimplemented(ReadMembers(refused).status()));
-}
-
 // Returns a stored view whose member has a value in each field, also in those that are added later.
 v1::View ViewWithEveryField() {
   using Field = google::protobuf::FieldDescriptor;

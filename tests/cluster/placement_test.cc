@@ -250,25 +250,7 @@ TEST_F(MoveTest, ADrainedMemberKeepsItsGrainsUntilAnotherCanHostThem) {
   EXPECT_EQ(Call(10), (Counts{{"b", 10}}));
 }
 
-// ---- Levels of the protocol, and questions
-
-TEST_F(MoveTest, FeaturesOfANewLevelBeginWhenTheLastOldMemberHasGone) {
-  Add("old").member.protocol_max = 0;
-  Form({"a"});
-  Call(60);
-  Form({"b"});
-  cluster_.time.RunFor(seconds(60));
-
-  EXPECT_EQ(Moved("a"), 0);
-  EXPECT_EQ(Host(Inspect(Cart(0))),
-            "FAILED_PRECONDITION: look for cart/0: the member old runs an older version of Quern; "
-            "upgrade all nodes first");
-
-  cluster_.ShowView({"a", "b"});
-  cluster_.time.RunFor(seconds(60));
-  EXPECT_GT(Moved("a"), 0);
-  EXPECT_TRUE(absl::IsNotFound(Inspect(Cart(1000)).status()));
-}
+// ---- Questions
 
 TEST_F(PlacementTest, AnExplanationPlacesNothingAndPredictsTheHost) {
   Form({"a", "b", "c"});

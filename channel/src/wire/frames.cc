@@ -58,7 +58,7 @@ void Write(const CloseReason& reason, v1::Error* error) {
   error->set_close_cause(static_cast<uint32_t>(reason.cause));
 }
 
-// An older member sends no cause, and a newer one may send an unknown one. Its side then stands in.
+// A newer member may send an unknown cause. Its side then stands in.
 std::optional<CloseReason> CloseReasonIn(const v1::Frame& frame, const std::string& node) {
   if (!frame.close().has_reason() && !frame.state().has_reason()) return std::nullopt;
   const v1::Error& error = frame.has_close() ? frame.close().reason() : frame.state().reason();

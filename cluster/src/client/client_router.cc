@@ -21,7 +21,7 @@ void SpawnAmong(const View& view, remoting::Network& network, const remoting::Sy
   order->request.set_node_id(host->node_id);
   network.CallSystem(host->peer(), ToBody(*order), timeout,
                      [done = std::move(done)](const StatusOr<remoting::SystemBody>& answer) {
-                       if (!answer.ok()) return done(ExplainAge(answer.status()));
+                       if (!answer.ok()) return done(answer.status());
                        done(SpawnedAddress(answer));
                      });
 }

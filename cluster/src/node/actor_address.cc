@@ -153,7 +153,6 @@ StatusOr<std::string> SpawnedAddress(const StatusOr<remoting::SystemBody>& answe
   v1::SpawnReply reply;
   if (!reply.ParseFromString(answer->bytes)) return absl::DataLossError("spawn: malformed reply");
   const remoting::PeerAddress peer{reply.address(), ProcessIdFromBytes(reply.process_id())};
-  if (reply.actor_id() == 0) return ActorAddress{peer, reply.path()}.ToString();  // an older node
   const std::string path(SplitActorPath(reply.path()).path);
   return ActorAddress{peer, LocalActor{path, reply.actor_id()}.ToString()}.ToString();
 }

@@ -92,7 +92,7 @@ void ActorSpawner::Spawn(const remoting::SystemBody& request, Duration timeout, 
   order->request.set_node_id(host->node_id);
   context_.network->CallSystem(host->peer(), ToBody(*order), timeout,
                                [done = std::move(done)](StatusOr<remoting::SystemBody> answer) {
-                                 if (!answer.ok()) return done(ExplainAge(answer.status()));
+                                 if (!answer.ok()) return done(answer.status());
                                  done(std::move(answer));
                                });
 }

@@ -44,7 +44,6 @@ class ActorWatches {
 
   // Begin and end a watch, as ActorRouter::WatchActor() and UnwatchActor(). A watch fails with:
   //   RESOURCE_EXHAUSTED  More than kWatchesPerPeerMax actors of that process would be watched.
-  //   UNIMPLEMENTED       The node runs an older version.
   //   PERMISSION_DENIED   The node belongs to another cluster, or is an older one of another datacenter.
   //   UNAVAILABLE         This node has left its cluster.
   void Watch(const std::string& address, const WatchPtr& watch);

@@ -19,12 +19,6 @@ StatusOr<M> Parse(const remoting::SystemBody& body) {
   return absl::DataLossError("malformed " + body.type);
 }
 
-template <typename M>
-StatusOr<M> ParseAnswer(const StatusOr<remoting::SystemBody>& answer) {
-  if (!answer.ok()) return ExplainAge(answer.status());
-  return Unpack<M>(answer);
-}
-
 // A name longer than that of the target of a message would be useless.
 Status CheckActor(const std::string& actor, bool with_id) {
   if (actor.size() > remoting::limits::kActorPathBytesMax) {
@@ -108,12 +102,6 @@ ActorMessage ActorMessageOf(const std::string& type) {
   return ActorMessage::kOther;
 }
 
-Status ExplainAge(Status status) {
-  if (!absl::IsUnimplemented(status)) return status;
-  return absl::UnimplementedError(
-      "the node runs an older version, which cannot do this for other nodes; update it");
-}
-
 // ---- Requests
 
 remoting::SystemBody ToBody(const ActorRequest& request) {
@@ -151,7 +139,7 @@ remoting::SystemBody ToBody(const FoundActor& found) {
 }
 
 StatusOr<FoundActor> ReadFoundActor(const StatusOr<remoting::SystemBody>& answer) {
-  const StatusOr<v1::ActorReply> wire = ParseAnswer<v1::ActorReply>(answer);
+  const StatusOr<v1::ActorReply> wire = Unpack<v1::ActorReply>(answer);
   if (!wire.ok()) return wire.status();
   if (Status valid = CheckActor(wire->actor(), /*with_id=*/true); !valid.ok()) return valid;
   return FoundActor{.actor = wire->actor(), .kind = wire->kind()};
@@ -182,7 +170,7 @@ remoting::SystemBody ToBody(WatchState state) {
 }
 
 StatusOr<WatchState> ReadWatchState(const StatusOr<remoting::SystemBody>& answer) {
-  const StatusOr<v1::ActorWatchReply> wire = ParseAnswer<v1::ActorWatchReply>(answer);
+  const StatusOr<v1::ActorWatchReply> wire = Unpack<v1::ActorWatchReply>(answer);
   if (!wire.ok()) return wire.status();
   switch (wire->state()) {
     case v1::ActorWatchReply::STATE_WATCHED:

@@ -58,9 +58,6 @@ struct SpawnOrder {
 remoting::SystemBody ToBody(const SpawnOrder& order);
 StatusOr<SpawnOrder> ReadSpawnOrder(const remoting::SystemBody& body);
 
-// Returns `status`; if it is UNIMPLEMENTED, with a text that says why.
-Status ExplainAge(Status status);
-
 }  // namespace quern::cluster
 
 #endif  // QUERN_CLUSTER_SRC_NODE_ACTOR_WIRE_H_

@@ -34,7 +34,7 @@ void AnswerLookupRequest(NodeContext& node, const remoting::SystemBody& body,
 // Returns the datacenter in a node's answer.
 //   NOT_FOUND          There is no such datacenter.
 //   UNAVAILABLE        It is lost, cannot be reached, or accepts no new actors.
-//   PERMISSION_DENIED  The node belongs to no datacenter, or runs an older version.
+//   PERMISSION_DENIED  The node belongs to no datacenter.
 //   DATA_LOSS          The answer cannot be parsed.
 StatusOr<FoundDatacenter> ReadLookupReply(const StatusOr<remoting::SystemBody>& answer);
 

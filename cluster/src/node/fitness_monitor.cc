@@ -70,13 +70,9 @@ void FitnessMonitor::Measure() {
 void FitnessMonitor::Ask(const Member& member) {
   const auto answered = [this, process = member.process_id,
                          about = fitness_.Lasting()](const StatusOr<remoting::SystemBody>& body) {
-    if (const auto reply = Unpack<v1::FitnessReply>(body); reply.ok()) {
-      fitness_.OnAnswer(process, {reply->impairments(), reply->free_of(), reply->lasting(), about});
-    } else if (absl::IsUnimplemented(reply.status())) {  // an older version shows only that it runs
-      fitness_.OnAnswer(process, {.free_of = internal::kStandsStill, .asked_about = about});
-    } else {
-      return;
-    }
+    const auto reply = Unpack<v1::FitnessReply>(body);
+    if (!reply.ok()) return;
+    fitness_.OnAnswer(process, {reply->impairments(), reply->free_of(), reply->lasting(), about});
     Decide();  // the next pause may come before the next tick
   };
   v1::FitnessRequest request;

@@ -44,11 +44,6 @@ Duration ReadChangeAfter(const remoting::SystemBody& answer) {
 }
 
 StatusOr<ViewPtr> ReadMembers(const StatusOr<remoting::SystemBody>& answer) {
-  // Nodes of the first version answer that only members may ask.
-  if (absl::IsPermissionDenied(answer.status()) || absl::IsUnimplemented(answer.status())) {
-    return absl::UnimplementedError(
-        "the nodes of the cluster run an older version, which has no outside clients; update them");
-  }
   const StatusOr<v1::MembersReply> reply = Unpack<v1::MembersReply>(answer);
   if (!reply.ok()) return reply.status();
   if (!reply->has_view()) return ViewPtr();

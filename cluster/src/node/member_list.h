@@ -32,7 +32,6 @@ Duration ReadChangeAfter(const remoting::SystemBody& answer);
 
 // Returns the view in the answer, or null if the client has it already.
 //   DATA_LOSS      The answer cannot be parsed, or is no view.
-//   UNIMPLEMENTED  The node runs an older version.
 StatusOr<ViewPtr> ReadMembers(const StatusOr<remoting::SystemBody>& answer);
 
 }  // namespace quern::cluster

@@ -19,10 +19,6 @@ using ErasureDone = std::function<void(StatusOr<RemoteErasures::Counts>)>;
 
 Status MayKeepRemains(const std::string& datacenter, const Status& why) {
   const std::string what = "its record is erased, but " + datacenter + " may keep a copy";
-  if (absl::IsPermissionDenied(why)) {
-    return absl::FailedPreconditionError(
-        what + ", because it runs an older version of Quern: repeat the call after its upgrade");
-  }
   const std::string text = what + " (" + std::string(why.message()) + "): ";
   if (absl::IsFailedPrecondition(why))
     return absl::FailedPreconditionError(text + "repeat the call");

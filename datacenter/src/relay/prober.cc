@@ -130,7 +130,7 @@ void Prober::Ping(const std::string& id, Link& link, size_t count) {
   link.ticks_since_ping = 0;
   const auto answered = context_.executor->Wrap<StatusOr<remoting::SystemBody>>(
       [this, id, sent = context_.clock.Now()](const StatusOr<remoting::SystemBody>& answer) {
-        if (IsPingAnswer(answer.status())) OnAnswer(id, sent);
+        if (answer.ok()) OnAnswer(id, sent);
       });
   for (size_t i = 0; i < count; ++i) {
     network_.CallSystem(link.gateways[link.next++ % link.gateways.size()], GatewayPing(),

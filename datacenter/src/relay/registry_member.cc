@@ -16,15 +16,13 @@ namespace {
 // Each change of a load is passed on to all nodes, so the steps are coarse.
 constexpr uint32_t kLoadStep = 5;
 
-// The oldest members come first, and so the coordinator. Members of older versions cannot be relays,
-// and members that are not active count only if there are too few others.
+// The oldest members come first, and so the coordinator. Members
+// that are not active count only if there are too few others.
 std::vector<remoting::PeerAddress> RelaysOf(const cluster::ViewInfo& view) {
   std::vector<remoting::PeerAddress> relays;
   for (const bool active : {true, false}) {
     for (const cluster::MemberInfo& member : view.members) {
-      if (member.knows_homes && member.active == active && relays.size() < kRelaysMax) {
-        relays.push_back(member.address);
-      }
+      if (member.active == active && relays.size() < kRelaysMax) relays.push_back(member.address);
     }
   }
   return relays;

@@ -63,10 +63,6 @@ void ToProto(const Explanation& explanation, v1::InspectGrainReply::Placement* p
 
 Status WhyNotAnswered(const GrainId& id, const std::string& datacenter, const Status& failure) {
   const std::string what = "look for " + id.ToString() + " in " + datacenter + ": ";
-  if (absl::IsPermissionDenied(failure)) {
-    return absl::FailedPreconditionError(
-        what + "its gateway runs an older version of Quern; upgrade all nodes first");
-  }
   return quern::internal::Reworded(failure, what + std::string(failure.message()));
 }
 

@@ -51,9 +51,9 @@ struct Erased {
 // Idempotent; after an error some content may remain, so call it again. Suspends;
 // blocks a plain thread. Fails as an ask of the grain and State::Save() do, or with:
 //   INVALID_ARGUMENT     The id is malformed, or of a named actor or one of Quern's own grains.
-//   NOT_FOUND            No node hosts the kind, or that of the grain runs an older version of Quern.
+//   NOT_FOUND            No node hosts the kind.
 //   FAILED_PRECONDITION  The caller is the constructor of the grain, or within one of its updates, or a client;
-//                        or stored schedules have no host, or another datacenter runs an older version.
+//                        or stored schedules have no host.
 //   DEADLINE_EXCEEDED    The time is over, another datacenter has not answered, or the store still holds events
 //                        for a projection that lags.
 StatusOr<Erased> Erase(System& system, const GrainId& id, const EraseOptions& options = {});

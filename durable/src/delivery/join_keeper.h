@@ -24,7 +24,7 @@ struct JoinKeeperApi : Protocol<void(BeginKeeping), void(Resign)> {
 // The keepers of the workers of one pool. A grain may have one on each node where it has run. Owner only.
 class KeepersOfPool {
  public:
-  // Call it in a handler. An older node sends no keeper.
+  // Call it in a handler.
   void Add(const AnyWorker& worker, std::string_view encoded_keeper);
   void Stop(const AnyWorker& worker);
   void Forget(const AnyWorker& worker) { keepers_.erase(worker); }

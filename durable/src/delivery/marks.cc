@@ -38,8 +38,7 @@ void Refuse(const Status& why, Confirmation* confirmation) {
   const std::string_view text(why.message().data(), why.message().size());
   confirmation->refusal_code = static_cast<int32_t>(why.code());
   confirmation->refusal = quern::internal::Utf8Prefix(text, kRefusalBytesMax);
-  const std::string causes = support::CausesToWire(why);
-  if (!causes.empty()) confirmation->refusal_causes = causes;
+  confirmation->refusal_causes = support::CausesToWire(why);
 }
 
 // Returns true if the caller's clock agrees with a tick, and shows that `mark` is the due time of one that a

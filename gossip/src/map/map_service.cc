@@ -57,7 +57,6 @@ class MapService : public std::enable_shared_from_this<MapService> {
  private:
   friend class ReplicatedMapBase;
   using Done = std::function<void(Status)>;
-  enum class Source { kPut, kSync };
 
   // Returns a function that calls `method`, unless the map has been closed.
   template <typename... Arguments>
@@ -69,15 +68,13 @@ class MapService : public std::enable_shared_from_this<MapService> {
 
   Status Write(std::string_view key, std::optional<std::string> value, uint32_t sign = 0);
   void Put(v1::MapEntries entries) const;
-  void OnPut(const Message& message) { Merge(message.payload(), Source::kPut).IgnoreError(); }
+  void OnPut(const Message& message) { Merge(message.payload()).IgnoreError(); }
   void OnDigest(const Message& message);
-  StatusOr<uint32_t> Merge(const Payload& payload, Source source);  // returns the next bucket, or 0
+  StatusOr<uint32_t> Merge(const Payload& payload);  // returns the next bucket, or 0
   std::string EncodeWithTime(auto message) const {
     message.set_sender_unix_ns(parts_.bridge->clock().WallNow().time_since_epoch().count());
     return message.SerializeAsString();
   }
-  std::optional<WallTime> SenderTime(const v1::MapEntries& entries, Source source)
-      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void CompareClocks(WallTime peer) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void AskForTime();
   void NoteChange(const std::string& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -136,14 +133,14 @@ void MapService::OnDigest(const Message& message) {
   message.Reply(Payload::Raw({}, EncodeWithTime(replica_.Differences(digest)))).IgnoreError();
 }
 
-StatusOr<uint32_t> MapService::Merge(const Payload& payload, Source source) {
+StatusOr<uint32_t> MapService::Merge(const Payload& payload) {
   v1::MapEntries entries;
   if (!entries.ParseFromString(payload.bytes())) {
     parts_.bridge->Report("malformed_message", "a write is dropped: check its sender's version");
     return absl::DataLossError("the entries of a map are malformed");
   }
   const absl::MutexLock lock(&mutex_);
-  if (const std::optional<WallTime> peer = SenderTime(entries, source)) CompareClocks(*peer);
+  if (entries.sender_unix_ns() != 0) CompareClocks(TimeOf(entries.sender_unix_ns()));
   for (const v1::MapEntries::Entry& entry : entries.entries()) {
     const StatusOr<bool> changed = replica_.Merge(entry);
     if (!changed.ok()) {
@@ -155,18 +152,6 @@ StatusOr<uint32_t> MapService::Merge(const Payload& payload, Source source) {
     }
   }
   return entries.next_bucket();
-}
-
-std::optional<WallTime> MapService::SenderTime(const v1::MapEntries& entries, Source source) {
-  if (entries.sender_unix_ns() != 0) return TimeOf(entries.sender_unix_ns());
-
-  // An older version reveals its time by its stamps: that of a put is fresh, others are lower bounds.
-  if (entries.entries().empty()) return std::nullopt;
-  const WallTime newest = TimeOf(
-      std::ranges::max_element(entries.entries(), {}, &v1::MapEntries::Entry::stamp)->stamp());
-  if (source == Source::kPut) return newest;
-  if (newest <= replica_.clock().WallNow() || replica_.clock().IsNear(newest)) return std::nullopt;
-  return std::max(newest, parts_.bridge->clock().WallNow());
 }
 
 void MapService::CompareClocks(WallTime peer) {
@@ -236,7 +221,7 @@ void MapService::Pull(std::vector<SharedMember> peers, uint32_t first_bucket, Ti
       return self->Pull(std::move(peers), 0, deadline, done);
     }
     const StatusOr<uint32_t> bucket =
-        reply.ok() ? self->Merge(*reply, Source::kSync) : reply.status();
+        reply.ok() ? self->Merge(*reply) : reply.status();
     if (!bucket.ok() || *bucket <= first_bucket) return done(bucket.status());
     self->Pull(std::move(peers), *bucket, deadline, done);
   };

@@ -89,7 +89,6 @@ class ClusterClient {
   // Connects, and returns when a node has answered. Blocks the thread.
   //   INVALID_ARGUMENT  An option is invalid; the message names it.
   //   UNAVAILABLE       No node answers; the message names all of them, each with the reason.
-  //   UNIMPLEMENTED     The nodes run an older version.
   //   Other codes       A key or certificate cannot be read.
   static StatusOr<std::unique_ptr<ClusterClient>> Connect(ClusterClientOptions options);
 

@@ -309,8 +309,6 @@ Confirmation RefusedWith(const Status& why, const Parcel& parcel) {
   return arrived;
 }
 
-constexpr char kOlderRefusal[] = "malformed message: the number is too large for its type";
-
 TEST_F(SendWindowTest, ARefusalIsRepeatedForItsCauseUnderAnyWording) {
   Fill(1);
   const Status plain = absl::DataLossError("another wording");
@@ -322,21 +320,6 @@ TEST_F(SendWindowTest, ARefusalIsRepeatedForItsCauseUnderAnyWording) {
   }
   for (int i = 0; i < 2; ++i)
     Round([&](const Parcel& parcel) { return RefusedWith(plain, parcel); });
-
-  EXPECT_TRUE(outcome_.given_up.has_value());
-}
-
-TEST_F(SendWindowTest, TheTextOfARefusalDecidesOnlyForAnOlderConsumer) {
-  Fill(1);
-  const Confirmation older{0, 0, static_cast<int32_t>(Code::kDataLoss), kOlderRefusal};
-  const Status quoted = absl::DataLossError(kOlderRefusal);
-
-  for (int i = 0; i < 10; ++i) {
-    Round([&](const Parcel&) { return older; });
-    ASSERT_FALSE(outcome_.given_up.has_value());
-  }
-  for (int i = 0; i < 2; ++i)
-    Round([&](const Parcel& parcel) { return RefusedWith(quoted, parcel); });
 
   EXPECT_TRUE(outcome_.given_up.has_value());
 }

@@ -232,29 +232,6 @@ TEST_F(RelaysTest, TheSecondRelayRenewsWhileTheCoordinatorHangs) {
   EXPECT_LE(renewals() - before, 30u);  // one writer again
 }
 
-TEST_F(RelaysTest, MembersOfAnOlderVersionAreNoRelaysButAnswerAsGateways) {
-  Cluster north{.name = "north", .store_id = 77};
-  for (int i = 0; i < 6; ++i) north.members.push_back(&world_.NewNode("north"));
-  Authorship old;  // without a store id
-  old.info.id = "north";
-  old.info.state = DatacenterState::kActive;
-  for (size_t i = 0; i < 3; ++i) {
-    north[i].is_old = true;
-    old.info.gateways.push_back(north[i].address());
-  }
-  north[0].registry().Start();
-  north[0].registry().Author(old);
-
-  RelayWorld::Publish(north);
-  RunFor(60s);
-
-  EXPECT_TRUE(north[3].watches() && north[4].watches() && !north[5].watches());
-  EXPECT_EQ(north[5].started, absl::OkStatus());
-  EXPECT_EQ(Show(north[5], "west"), "ok");
-  EXPECT_EQ(Show(member_, "north"), "ok");
-  EXPECT_EQ(InfoAt(member_, "north").round_trip, 80ms);
-}
-
 TEST_F(RelaysTest, ASecondClusterWithTheSameNameDoesNotStart) {
   Cluster second = world_.Start("west", 3);
 

@@ -148,7 +148,6 @@ class RelayWorld {
     std::function<uint32_t()> load = [] { return 0; };
     std::optional<Status> started;
     bool killed = false;
-    bool is_old = false;  // it knows no message of this version, and the test writes for it
     uint64_t peer_bytes = 0;
     uint64_t plane_bytes = 0;
 
@@ -245,10 +244,9 @@ class RelayWorld {
                                .active = true,
                                .kinds = {"account", "cart", "customer", "inventory", "invoice",
                                          "order", "payment", "session", "shipment", "warehouse"},
-                               .knows_homes = !node->is_old});
+                               .knows_homes = true});
     }
     for (Node* node : cluster.members) {
-      if (node->is_old) continue;
       node->executor->Post([node, view, is_first = node == cluster.members.front()] {
         view->is_coordinator = is_first;
         node->OnView(*view);

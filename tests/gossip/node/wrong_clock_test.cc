@@ -148,23 +148,6 @@ TEST_P(ClockErrorTest, MetadataSpreadsAfterTheCorrection) {
   }
 }
 
-TEST_P(ClockErrorTest, AWriteOfAnOlderVersionConfirmsACorrection) {
-  clock(0).error = error();
-  Form(2);
-  maps_.push_back(at(0).OpenMap("m").value());
-  Set(0, "k", "a");
-  clock(0).error = 0s;
-  const v1::MapEntries put = Replica(id(1), clock(1), 24h).Write("k", "b").value();
-  ASSERT_EQ(put.sender_unix_ns(), 0);
-  v1::Letter letter;
-  letter.set_type("quern.map.put.m");
-  letter.set_body(put.SerializeAsString());
-
-  carrier(1).Send({AddressOf(0), id(0).bytes}, Channel::kMessaging, letter.SerializeAsString());
-  Run(1s);
-  EXPECT_THAT(Copies(), ElementsAre("k=b "));
-}
-
 TEST_F(WrongClockTest, APeerThatIsAheadDoesNotDragOtherKeysBeyondTheLimit) {
   clock(1).error = 45min;
   clock(2).error = 90min;

@@ -29,8 +29,8 @@ struct ActorAddress {
   Status Assign(std::string_view text);
 
   remoting::PeerAddress peer;
-  // As LocalActor::ToString(). Addresses of actors that a node of an older version has spawned
-  // begin with the kind: "flights.reader@/user/reader".
+  // As LocalActor::ToString(). Addresses that the first version has stored begin with the kind:
+  // "flights.reader@/user/reader".
   std::string path;
 };
 

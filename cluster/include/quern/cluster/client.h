@@ -59,7 +59,6 @@ class Client {
   //   INVALID_ARGUMENT     An option is invalid; the message names it.
   //   FAILED_PRECONDITION  This System already has a network.
   //   UNAVAILABLE          No node answers; the message names all of them, each with the reason.
-  //   UNIMPLEMENTED        The nodes run an older version.
   static StatusOr<std::unique_ptr<Client>> Connect(System& system, ClientOptions options);
 
   // Closes the connections. Outstanding asks fail with UNAVAILABLE or DEADLINE_EXCEEDED.

@@ -214,7 +214,6 @@ class GrainDirectory {
 
   // Finds the grain without placing it. `done` runs as in Locate().
   //   NOT_FOUND            The grain is not active.
-  //   FAILED_PRECONDITION  A member runs an older version.
   //   UNAVAILABLE          Its owner has not answered by the deadline.
   void Inspect(const GrainId& id, Time deadline, LocateDone done);
 

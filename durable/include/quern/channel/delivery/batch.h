@@ -91,7 +91,7 @@ struct [[nodiscard]] Confirmation {
   // If not 0, the consumer has refused the message after `mark` with this absl::StatusCode.
   int32_t refusal_code = 0;
   std::string refusal = {};
-  std::optional<std::string> refusal_causes = {};  // for the producer; absent from older nodes
+  std::optional<std::string> refusal_causes = {};  // for the producer
   std::optional<bool> awaits_close =
       {};  // the consumer has many marks, and wants to retire this one
   // The batch may be a late copy from a retired stream. Its sender repeats it with this ticket.
