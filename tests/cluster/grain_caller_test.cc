@@ -135,7 +135,7 @@ class TakingNetwork : public remoting::Network {
   void Stop() override {}
 
   std::vector<remoting::UserMessage> asked;
-  std::string told;               // the last byte of each tell
+  std::string told;  // the last byte of each tell
   size_t credits = SIZE_MAX;
 
  private:

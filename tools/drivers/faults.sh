@@ -29,8 +29,6 @@ cmd_faults() {
     "$1_storm" || fail "faults of the $1" "a call has failed or the books do not balance; build/$preset/tests/shop has the log" "./dev faults $1"
     return
   fi
-  if ((!$#)) || [[ " $* " == *" rolling_upgrade "* ]]; then build_old_node c981ca5 QUERN_OLD_NODE; fi
-  if ((!$#)) || [[ " $* " == *" rolling_upgrade_from_ffa97f91 "* ]]; then build_old_node ffa97f91 QUERN_OLD_NODE_FFA97F91; fi
   if ((!$#)) || [[ $* == *0d90d340* ]]; then [[ -v QUERN_OLD_BANK ]] || build_old_node 0d90d340 QUERN_OLD_BANK quern_old_bank; fi
   if ((!$#)) || [[ $* == *f4bfc071* ]]; then [[ -v QUERN_RELEASED_BANK ]] || build_old_node f4bfc071 QUERN_RELEASED_BANK quern_old_bank; fi
   if server=$(PATH=$PATH:/usr/sbin command -v nats-server); then servers+=("$server"); fi

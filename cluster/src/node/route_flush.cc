@@ -127,8 +127,7 @@ void RouteFlusher::OnFlushReply(const FlushPtr& flush, const remoting::UserReply
   if (stopped_ || id.kind.empty() || !NeedsAnotherFlush(reply)) {
     return flush->done(ReachedBy(reply, flush->route, network_.identity().process_id));
   }
-  if (!flush->next || locator_.IsMember(flush->next->process_id))
-    return FlushLost(flush);
+  if (!flush->next || locator_.IsMember(flush->next->process_id)) return FlushLost(flush);
   Ask(*flush->next, AboutLostRoute(kFlushForType, id, flush->route), flush,
       &RouteFlusher::OnReplyOfNext);
 }

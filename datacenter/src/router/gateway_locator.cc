@@ -139,8 +139,8 @@ void Gateways::OnAnswer(const AttemptPtr& attempt, StatusOr<remoting::SystemBody
   // A gateway that is stopping may drop a request, which is reported as ABORTED. It is safe to ask
   // another gateway where a grain is.
   const bool dropped = absl::IsAborted(answer.status()) && attempt->locates();
-  const bool refused = attempt->pings ? !silent && !answer.ok()
-                                      : absl::IsUnavailable(answer.status()) || dropped;
+  const bool refused =
+      attempt->pings ? !silent && !answer.ok() : absl::IsUnavailable(answer.status()) || dropped;
   const Time now = clock_.Now();
   GatewayOrder& order = orders_[attempt->datacenter];
   if (!silent && !refused) {

@@ -220,8 +220,7 @@ void MapService::Pull(std::vector<SharedMember> peers, uint32_t first_bucket, Ti
       peers.pop_back();
       return self->Pull(std::move(peers), 0, deadline, done);
     }
-    const StatusOr<uint32_t> bucket =
-        reply.ok() ? self->Merge(*reply) : reply.status();
+    const StatusOr<uint32_t> bucket = reply.ok() ? self->Merge(*reply) : reply.status();
     if (!bucket.ok() || *bucket <= first_bucket) return done(bucket.status());
     self->Pull(std::move(peers), *bucket, deadline, done);
   };

@@ -39,7 +39,7 @@ struct SimOptions {
   // With opens_store: nodes recover a store that has lost writes, as a ClusterNode does by default.
   bool recovers = false;
   // These two hold for the nodes that boot from now on.
-  bool new_hosts = false;      // a node runs on another host than its predecessor
+  bool new_hosts = false;  // a node runs on another host than its predecessor
   bool silent_members_are_gone = false;
 
   bool guards_store = false;  // each node has a cluster::StoreGuard, as a ClusterNode does
