@@ -35,16 +35,14 @@ include(install)
 include(quern)
 include(fibers)
 
-# Arrows run one way: proto, runtime_base <- support <- runtime <- remoting <- gossip <- cluster <- channel <- durable
-# <- web <- http <- datacenter <- admin <- node.
-set(modules support runtime)
+# Each module uses only those before it (ARCHITECTURE.md).
+set(modules runtime/support runtime)
 if(QUERN_BUILD_CLUSTER)
-  set(modules proto support runtime remoting gossip cluster channel durable web http datacenter admin node)
+  set(modules proto ${modules} remoting remoting/gossip cluster cluster/channel datacenter
+              service/durable service/web service/http service/admin service/node)
 endif()
 foreach(module ${modules})
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${module}/CMakeLists.txt)
-    add_subdirectory(${module})
-  endif()
+  add_subdirectory(${module})
 endforeach()
 if(QUERN_BUILD_TOOLS AND QUERN_BUILD_CLUSTER AND QUERN_BUILD_TLS)
   add_subdirectory(tools)

@@ -1,7 +1,7 @@
 # One helper per kind of target.
 #
 # To add a module: a folder whose CMakeLists.txt calls quern_cc_library() once, and its name in the list at the end of
-# /CMakeLists.txt (for `node` and `runtime/providers/*` that is done). Everything else follows from that call: the alias
+# /CMakeLists.txt. Everything else follows from that call: the alias
 # quern::<name>, a place in quern::quern, the check that each public header compiles alone, installation, the component of
 # find_package(quern COMPONENTS <name>) and a file for pkg-config. DEPS names the targets that public headers need,
 # PRIVATE_DEPS those of the sources. A new third-party library also needs a line in cmake/install.cmake (quern_package).
@@ -84,7 +84,7 @@ endif()
 function(quern_left_out result)
   set(${result} OFF PARENT_SCOPE)
   foreach(target ${ARGN})
-    # support/ is read before runtime/, and lies between its two libraries.
+    # runtime/support is read before runtime, and lies between its two libraries.
     if(target MATCHES "^quern::" AND NOT TARGET ${target} AND NOT target STREQUAL "quern::runtime_base")
       if(QUERN_BUILD_CLUSTER AND QUERN_BUILD_NATS AND QUERN_BUILD_SQLITE)
         message(FATAL_ERROR "${target} is needed here, and nothing has defined it yet")

@@ -2,7 +2,7 @@ if(NOT TARGET quern_gossip OR NOT QUERN_BUILD_TLS)
   return()
 endif()
 quern_cc_binary(NAME quern_gossip_seal SRCS seal.cc DEPS quern::gossip benchmark::benchmark absl::flat_hash_map)
-target_include_directories(quern_gossip_seal PRIVATE ${PROJECT_SOURCE_DIR}/gossip/src)
+target_include_directories(quern_gossip_seal PRIVATE ${PROJECT_SOURCE_DIR}/remoting/gossip/src)
 
 if(TARGET quern_node)
   quern_cc_binary(NAME quern_nodes_at_rest SRCS nodes_at_rest.cc DEPS quern::node)

@@ -127,9 +127,9 @@ def compile_cc(workshop, name, sources, flags, inputs=()):
     """Our harness and one peer's program."""
     harness = ROOT / "bench" / "harness"
     program = workshop.folder / f"{name}_workloads"
-    all_sources = [*sources, *sorted((harness / "src").glob("*.cc")), ROOT / "support/src/subprocess.cc",
-                   ROOT / "support/src/watched_process.cc"]
-    includes = [harness / "include", ROOT / "support/include", ROOT / "runtime/include"]
+    all_sources = [*sources, *sorted((harness / "src").glob("*.cc")), ROOT / "runtime/support/src/subprocess.cc",
+                   ROOT / "runtime/support/src/watched_process.cc"]
+    includes = [harness / "include", ROOT / "runtime/support/include", ROOT / "runtime/include"]
     compiler = os.environ.get("CXX", "c++")
     command = [compiler, "-std=c++23", "-O3", "-DNDEBUG", *(f"-I{folder}" for folder in includes), *map(str, all_sources),
                "-o", str(program), *flags, "-pthread"]

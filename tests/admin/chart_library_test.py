@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import unittest
 
-ADMIN = pathlib.Path(__file__).resolve().parents[2] / "admin"
+ADMIN = pathlib.Path(__file__).resolve().parents[2] / "service/admin"
 PROJECT = f"""
 cmake_minimum_required(VERSION 4.4)
 project(charts NONE)

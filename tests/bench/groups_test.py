@@ -194,7 +194,7 @@ class PublicationTest(Folder):
 
     def test_only_measured_files_change_the_commit(self) -> None:
         others = ("README.md", "docs/images/a.svg", "bench/suite/causes.toml", "tests/a_test.cc", ".ci/run",
-                  "cmake/tsan/a.h", "cmake/tsan_absl.cmake", "http/fuzz/a.cc", "tools/drivers/sanitize.sh", "tests/integration/lock_node.cc")
+                  "cmake/tsan/a.h", "cmake/tsan_absl.cmake", "service/http/fuzz/a.cc", "tools/drivers/sanitize.sh", "tests/integration/lock_node.cc")
         self.commit(*others)
         for path in others:
             self.program(path, "changed")

@@ -4,13 +4,13 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 
-import { DECIMAL_STEPS, ticksOf, TIME_STEPS_MS } from '../../admin/dashboard/axis.js';
-import { bucketOf, CallWindow } from '../../admin/dashboard/call_window.js';
-import * as format from '../../admin/dashboard/format.js';
-import { Poller } from '../../admin/dashboard/poller.js';
-import { HISTORY_MS, Rates } from '../../admin/dashboard/rates.js';
-import { href, parseRoute } from '../../admin/dashboard/route.js';
-import { layOut } from '../../admin/dashboard/wait_graph.js';
+import { DECIMAL_STEPS, ticksOf, TIME_STEPS_MS } from '../../service/admin/dashboard/axis.js';
+import { bucketOf, CallWindow } from '../../service/admin/dashboard/call_window.js';
+import * as format from '../../service/admin/dashboard/format.js';
+import { Poller } from '../../service/admin/dashboard/poller.js';
+import { HISTORY_MS, Rates } from '../../service/admin/dashboard/rates.js';
+import { href, parseRoute } from '../../service/admin/dashboard/route.js';
+import { layOut } from '../../service/admin/dashboard/wait_graph.js';
 
 function served(folder) {
   const url = new URL(`../../${folder}/`, import.meta.url);
@@ -19,13 +19,13 @@ function served(folder) {
 
 describe('The files', () => {
   it('have at most 130 kB together, without Chart.js', (t) => {
-    const size = served('admin/dashboard').reduce((sum, [, content]) => sum + content.length, 0);
+    const size = served('service/admin/dashboard').reduce((sum, [, content]) => sum + content.length, 0);
     t.diagnostic(`${size} bytes`);
     assert.ok(size <= 130_000, `${size} bytes`);
   });
 
   it('never parse text as HTML', () => {
-    for (const [name, content] of served('admin/dashboard')) {
+    for (const [name, content] of served('service/admin/dashboard')) {
       assert.doesNotMatch(String(content), /(inner|outer|Adjacent|set)HTML|document\.write|DOMParser|ContextualFragment/, name);
     }
   });

@@ -108,8 +108,8 @@ class LimitsTest(unittest.TestCase):
         self.assertIn("| `kPasses` | 8 | at once; default of `GateOptions::passes` |", limits_page.make(files))
 
     def test_a_value_that_cannot_be_computed_is_an_error_with_its_line(self) -> None:
-        with self.assertRaisesRegex(tree.DocsError, "gossip/src/a_limits.h:3: cannot compute sizeof"):
-            limits_page.make({"gossip/src/a_limits.h": "// Bounds.\n\ninline constexpr int kA = sizeof(A);\n"})
+        with self.assertRaisesRegex(tree.DocsError, "remoting/gossip/src/a_limits.h:3: cannot compute sizeof"):
+            limits_page.make({"remoting/gossip/src/a_limits.h": "// Bounds.\n\ninline constexpr int kA = sizeof(A);\n"})
 
 
 class ReferenceTest(unittest.TestCase):

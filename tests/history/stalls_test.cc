@@ -7,7 +7,7 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_replace.h>
 
-#include "../../durable/src/projection/pace.h"
+#include "../../service/durable/src/projection/pace.h"
 #include "history_schema.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/state_transfer.h"

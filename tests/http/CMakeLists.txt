@@ -1,10 +1,10 @@
 # The HTTP port: JSON, idempotency keys, and real nodes that are called over HTTP.
 quern_cc_test(
   NAME quern_http_test
-  SRCS json_test.cc keyed_call_test.cc listener_test.cc ${PROJECT_SOURCE_DIR}/http/fuzz/call_fuzz.cc ../examples/service_test.cc
+  SRCS json_test.cc keyed_call_test.cc listener_test.cc ${PROJECT_SOURCE_DIR}/service/http/fuzz/call_fuzz.cc ../examples/service_test.cc
   DEPS quern::node quern::runtime_testing Boost::headers)
-target_include_directories(quern_http_test PRIVATE ${PROJECT_SOURCE_DIR}/http/fuzz ../runtime)
-quern_include_sources(quern_http_test http web)
+target_include_directories(quern_http_test PRIVATE ${PROJECT_SOURCE_DIR}/service/http/fuzz ../runtime)
+quern_include_sources(quern_http_test service/http service/web)
 
 quern_cc_binary(NAME quern_http_node SRCS node.cc routes.cc DEPS quern::node protobuf::libprotobuf UNOPTIMISED)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
@@ -13,4 +13,4 @@ foreach(suite calls access limits memory openapi routes todo_backend streams)
   set_tests_properties(http.${suite} PROPERTIES LABELS integration TIMEOUT 400 ENVIRONMENT
                        "HTTP_NODE=$<TARGET_FILE:quern_http_node>;SCHEMATHESIS_VENV=${PROJECT_BINARY_DIR}/schemathesis")
 endforeach()
-target_include_directories(quern_http_node PRIVATE ${PROJECT_SOURCE_DIR}/http/fuzz)
+target_include_directories(quern_http_node PRIVATE ${PROJECT_SOURCE_DIR}/service/http/fuzz)

@@ -28,21 +28,21 @@ if(TARGET quern_node)
     TIMEOUT 120)
   quern_unit(quern_cluster_node_test node node_)
   # Some tests include private headers of the module.
-  target_include_directories(quern_cluster_node_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
+  target_include_directories(quern_cluster_node_test PRIVATE ${PROJECT_SOURCE_DIR}/service/node/src)
   quern_cc_test(
     NAME quern_datacenters_test
     SRCS datacenter_client_test.cc datacenters_test.cc forwarded_codec_test.cc
     DEPS quern::node quern::support quern::control_plane_embedded absl::synchronization
     LABELS integration
     TIMEOUT 240)
-  target_include_directories(quern_datacenters_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
+  target_include_directories(quern_datacenters_test PRIVATE ${PROJECT_SOURCE_DIR}/service/node/src)
   quern_cc_test(
     NAME quern_changed_homes_test
     SRCS changed_homes_test.cc left_json_test.cc namesakes_test.cc
     DEPS quern::node quern::control_plane_embedded absl::synchronization
     LABELS integration
     TIMEOUT 120)
-  target_include_directories(quern_changed_homes_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src ${PROJECT_SOURCE_DIR}/datacenter/src)
+  target_include_directories(quern_changed_homes_test PRIVATE ${PROJECT_SOURCE_DIR}/service/node/src ${PROJECT_SOURCE_DIR}/datacenter/src)
 endif()
 if(TARGET quern_node AND TARGET quern_sqlite_state_store AND TARGET quern_control_plane_nats)
   quern_cc_test(NAME quern_home_states_test SRCS home_states_test.cc reply_sweep_test.cc DEPS quern::node LABELS integration TIMEOUT 120)
@@ -54,21 +54,21 @@ endif()
 if(TARGET quern_node AND TARGET quern_control_plane_nats)
   quern_cc_test(NAME quern_start_checks_test SRCS first_choice_test.cc lost_streams_test.cc safe_defaults_test.cc start_checks_test.cc DEPS quern::node quern::control_plane_nats quern::channel_nats
                 LABELS integration TIMEOUT 120)
-  target_include_directories(quern_start_checks_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
+  target_include_directories(quern_start_checks_test PRIVATE ${PROJECT_SOURCE_DIR}/service/node/src)
   quern_cc_test(NAME quern_refused_checks_test SRCS refused_checks_test.cc DEPS quern::node)
-  target_include_directories(quern_refused_checks_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
+  target_include_directories(quern_refused_checks_test PRIVATE ${PROJECT_SOURCE_DIR}/service/node/src)
 endif()
 if(TARGET quern_node AND QUERN_BUILD_TOML)
   quern_cc_test(
     NAME quern_config_test
     SRCS config/config_test.cc config/environment_test.cc config/values_test.cc ../examples/config_test.cc
-         ${PROJECT_SOURCE_DIR}/node/fuzz/config_fuzz.cc
+         ${PROJECT_SOURCE_DIR}/service/node/fuzz/config_fuzz.cc
     DEPS quern::node quern::support)
   target_compile_definitions(quern_config_test PRIVATE QUERN_CONFIGURATION_PAGE="${PROJECT_SOURCE_DIR}/docs/reference/configuration.md")
   if(TARGET quern_control_plane_nats)
     target_compile_definitions(quern_config_test PRIVATE QUERN_TEST_WITH_NATS)
   endif()
-  target_include_directories(quern_config_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src ${PROJECT_SOURCE_DIR}/node/fuzz)
+  target_include_directories(quern_config_test PRIVATE ${PROJECT_SOURCE_DIR}/service/node/src ${PROJECT_SOURCE_DIR}/service/node/fuzz)
 endif()
 if(TARGET quern_node_testing)
   quern_cc_test(
@@ -111,7 +111,7 @@ if(TARGET quern_node_testing)
                 DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_eager_writes_test SRCS testing/eager_writes_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_crash_ledger_test SRCS crash_ledger_test.cc DEPS quern::node)
-  target_include_directories(quern_crash_ledger_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
+  target_include_directories(quern_crash_ledger_test PRIVATE ${PROJECT_SOURCE_DIR}/service/node/src)
   quern_cc_test(NAME quern_standing_work_test SRCS testing/standing_work_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_moving_topics_test SRCS testing/moving_topics_test.cc DEPS quern::node_testing TIMEOUT 120)
   quern_cc_test(NAME quern_global_scope_test SRCS global_scope_test.cc DEPS quern::node quern::runtime_testing LABELS integration TIMEOUT 120)

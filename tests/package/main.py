@@ -93,7 +93,7 @@ def check_installed(prefix: Path) -> None:
     """Checks that every public header and the Python client are installed, and that no symbol of Boost is visible."""
     check_python_client(prefix)
     headers = {str(path.relative_to(prefix / "include")) for path in (prefix / "include").rglob("*.h")}
-    public = [path for path in run("git", "ls-files", "*/include/*.h").split() if not re.match("bench|support|(cluster|gossip|channel)/testing", path)]
+    public = [path for path in run("git", "ls-files", "*/include/*.h").split() if not re.match("bench|runtime/support|(cluster|remoting/gossip)/testing", path)]
     run(prefix / "bin/quern", "--version")
     missing = {path.split("/include/")[1] for path in public} - headers
     if missing:

@@ -8,7 +8,7 @@ quern_cc_test(
   DEPS quern::postgres_state_store quern::local_postgres quern::node quern::datacenter quern::control_plane_nats quern::sqlite_state_store
        quern::runtime_testing PkgConfig::QUERN_PQ absl::strings absl::synchronization
   LABELS integration)
-target_include_directories(quern_postgres_test PRIVATE ${PROJECT_SOURCE_DIR}/node/src)
+target_include_directories(quern_postgres_test PRIVATE ${PROJECT_SOURCE_DIR}/service/node/src)
 target_compile_definitions(quern_postgres_test PRIVATE QUERN_POSTGRES_TEMPLATE="${CMAKE_CURRENT_BINARY_DIR}/data")
 quern_cc_test(
   NAME quern_postgres_sessions_test

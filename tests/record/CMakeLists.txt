@@ -8,7 +8,7 @@ quern_cc_test(
   DEPS quern::postgres_state_store quern::local_postgres quern::sqlite_state_store quern::channel_actors quern::runtime_testing
        PkgConfig::QUERN_PQ absl::strings absl::synchronization
   LABELS integration)
-quern_include_sources(quern_record_test durable runtime)
+quern_include_sources(quern_record_test service/durable runtime)
 # It shares the result of initdb with tests/postgres.
 target_compile_definitions(quern_record_test PRIVATE QUERN_POSTGRES_TEMPLATE="${CMAKE_CURRENT_BINARY_DIR}/../postgres/data")
 

@@ -10,7 +10,7 @@ if(TARGET quern_node)
     SRCS metrics_page_test.cc ../examples/otlp_test.cc
     DEPS quern::node quern::otlp absl::strings absl::synchronization absl::flat_hash_map
     LABELS integration)
-  target_include_directories(quern_node_telemetry_test PRIVATE ${PROJECT_SOURCE_DIR}/channel/src ${PROJECT_SOURCE_DIR}/durable/src ${PROJECT_SOURCE_DIR}/cluster/src)
+  target_include_directories(quern_node_telemetry_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/channel/src ${PROJECT_SOURCE_DIR}/service/durable/src ${PROJECT_SOURCE_DIR}/cluster/src)
 
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
   quern_cc_binary(NAME quern_traced_node SRCS traced_node.cc DEPS quern::node UNOPTIMISED)

@@ -72,6 +72,6 @@ quern_cc_library(
 target_compile_definitions(quern_tools_backup PRIVATE ${definitions})
 # The stored formats: of exports, of states and views in a control plane, of global states and homes, of the user of a store, of positions;
 # and json_fields.h.
-foreach(folder runtime/src cluster/src datacenter/src node/src cluster/providers/nats/src channel/providers/nats/src)
+foreach(folder runtime/src cluster/src datacenter/src service/node/src cluster/providers/nats/src cluster/channel/providers/nats/src)
   target_include_directories(quern_tools_backup PRIVATE ${PROJECT_SOURCE_DIR}/${folder})
 endforeach()

@@ -26,7 +26,7 @@ class RegionPlan {
   //   FAILED_PRECONDITION  A datacenter or the home of a grain is unknown, or a home cannot be changed.
   Status Survey(PlaneStore& global, Store& states);
 
-  // Records the rule in the claims and notes that nodes compare with their program (node/src/homes/home_check.h).
+  // Records the rule in the claims and notes that nodes compare with their program (service/node/src/homes/home_check.h).
   Status RecordRule(PlaneStore& global, const std::string& version) const;
 
   const std::set<GrainId>& moving() const { return moving_; }

@@ -19,7 +19,7 @@ inline constexpr std::string_view kSchedulePageKind = "quern.schedules.page";
 inline constexpr std::string_view kFollowerPrefixes[] = {quern::internal::kEagerNotePrefix,
                                                          "quern.named.topics-of."};
 
-// The first fields of a stored page of schedules (durable/src/schedule/records.h).
+// The first fields of a stored page of schedules (service/durable/src/schedule/records.h).
 struct ReceiversOfPage {
   struct Receiver {
     std::string kind = {};

@@ -27,7 +27,7 @@ std::string AbsolutePath(const fs::path& path) {
   return error ? path.string() : resolved.string();
 }
 
-// Chooses the folder as a node does (node/src/control_plane/nats.cc).
+// Chooses the folder as a node does (service/node/src/control_plane/nats.cc).
 StatusOr<StoreAddress> LocalAddress(std::string folder, const std::string& cluster) {
   const char* const state = std::getenv("XDG_STATE_HOME");
   const char* const home = std::getenv("HOME");

@@ -45,6 +45,12 @@ class Row:
     meaning: str
 
 
+def _module(path: str) -> str:
+    """Returns "channel" for a file in cluster/channel/src, and "cluster" for one in cluster/src."""
+    top, below = path.split("/")[:2]
+    return below if below in MODULES else top
+
+
 def is_limits_header(path: str) -> bool:
     return bool(re.search(r"[/_]limits\.h$", path)) and path.split("/")[0] not in ("samples", "tests", "bench")
 
@@ -61,7 +67,7 @@ def _options(files: tree.Files) -> dict[tuple[str, str], list[str]]:
         for scope, member in declarations.walk(declarations.parse(path, files[path]).members):
             default = re.fullmatch(r"[\w:]+ ([a-z]\w*[a-z]) = (?:\w+::)*(k\w+);", member.flat)
             if default and "internal" not in scope:
-                found.setdefault((path.split("/")[0], default[2]), []).append(f"`{scope[-1]}::{default[1]}`")
+                found.setdefault((_module(path), default[2]), []).append(f"`{scope[-1]}::{default[1]}`")
     return found
 
 
@@ -100,7 +106,7 @@ def _section(path: str, header: declarations.Header, known: dict[str, int], opti
     text = f"\n### {tree.include_name(path)}\n\n{_prose(summary)} From [{path.rsplit('/')[-1]}](../../{path}), {where}.\n"
     rows: list[Row] = []
     for group in _groups([member for _, member in found]):
-        own = [_row(path, member, known, options.get((path.split("/")[0], member.name), [])) for member in group]
+        own = [_row(path, member, known, options.get((_module(path), member.name), [])) for member in group]
         comment = _prose(" ".join(group[0].comment))
         if len(own) > 1 and comment and len(comments.first_sentence([comment]).split()) <= CAPTION_WORDS_MAX:
             text += f"{_table(rows)}\n{comment}\n{_table(own)}"
@@ -116,8 +122,8 @@ def _section(path: str, header: declarations.Header, known: dict[str, int], opti
 def _headers(files: tree.Files) -> dict[str, list[str]]:
     """Returns the headers of limits by module, in the order of the page."""
     headers = sorted(filter(is_limits_header, files), key=lambda path: (not tree.is_public_header(path), len(path), path))
-    modules = [*MODULES, *sorted(path.split("/")[0] for path in headers)]
-    return {module: own for module in modules if (own := [path for path in headers if path.startswith(f"{module}/")])}
+    modules = [*MODULES, *sorted(map(_module, headers))]
+    return {module: own for module in modules if (own := [path for path in headers if _module(path) == module])}
 
 
 def make(files: tree.Files) -> str:

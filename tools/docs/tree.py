@@ -31,7 +31,7 @@ def read(pattern: str) -> Files:
 
 def is_public_header(path: str) -> bool:
     """Returns true for a header that programs may include."""
-    return path.endswith(".h") and "/include/quern/" in path and "/internal/" not in path and not path.startswith(("bench/", "support/"))
+    return path.endswith(".h") and "/include/quern/" in path and "/internal/" not in path and not path.startswith(("bench/", "runtime/support/"))
 
 
 def include_name(path: str) -> str:

@@ -17,7 +17,7 @@ class Mechanism:
 
 
 def support(name: str) -> tuple[str, ...]:
-    return f"support/include/quern/support/{name}.h", f"support/src/{name}.cc"
+    return f"runtime/support/include/quern/support/{name}.h", f"runtime/support/src/{name}.cc"
 
 
 DELAY = r"(?i:\w*(?:pause|delay|backoff|patience|retry|redial)(?!s)\w*)"
@@ -26,7 +26,7 @@ MECHANISMS = (
     Mechanism("TLS context", r"SSL_CTX_new|ssl::context(?:_base)?::(?:tls|ssl)", support("tls")),
     Mechanism("certificate", r"X509_new", support("x509")),
     Mechanism("NATS connection", r"natsConnection_Connect(?:To)?\b",
-              ("support/include/quern/support/nats_connect.h", "support/src/nats/connect.cc")),
+              ("runtime/support/include/quern/support/nats_connect.h", "runtime/support/src/nats/connect.cc")),
     Mechanism("launcher", r"(?<![\w.>])(?:v?fork|posix_spawnp?|popen)\(", support("subprocess"), hints=("fork(", "posix_spawn", "popen(")),
     Mechanism("futex", r"syscall\(\s*(?:SYS|__NR)_futex", support("futex")),
     Mechanism("percent coding", r"""[\])] [=!]= '%'|if \(\w+ [=!]= '%'|\+= '%'|case '%'|push_back\('%'|"%%%02[xX]""", support("url")),
@@ -41,7 +41,7 @@ MECHANISMS = (
               r"weak_ptr<(?:const )?(?:int|bool|char)>|shared_ptr<(?:const )?(?:int|bool|char)> \w*alive",
               (*support("scoped_executor"), *support("lifetime"), "runtime/include/quern/runtime/internal/callback_gate.h")),
     Mechanism("descriptor class", r"(?:class|struct) (?:\w*Fd|(?:File|Owned|Unique|Scoped)Descriptor)(?: final)? \{",
-              ("support/include/quern/support/fd.h", "runtime/include/quern/runtime/internal/fd.h")),
+              ("runtime/support/include/quern/support/fd.h", "runtime/include/quern/runtime/internal/fd.h")),
     Mechanism("record format", r"""\b1'?000'?000'?00[12](?!['\d])|"quern\.(?:cleared|events\.|replies,)""",
               ("runtime/include/quern/runtime/internal/record_format.h", "runtime/src/record/record_format.cc")),
     Mechanism("JSON escaping", r'"\\\\u(?:00|%04[xX])?"', ("runtime/include/quern/runtime/internal/json_text.h", "runtime/src/base/json_text.cc")),

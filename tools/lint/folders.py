@@ -16,7 +16,7 @@ MEMBER = re.compile(r"^(?=\S)(?:[\w:<>,&*\[\] ]+[ &*])?((?:[A-Z]\w*::)*[A-Z]\w*)
 
 def home(path):
     """("runtime", "actor") for runtime/src/actor/context.cc; nothing for a file that is in no such folder."""
-    match = re.match(r"^(\w+)/src/(\w+)/", path)
+    match = re.match(r"^(?:(?:runtime|remoting|cluster|service)/(?!testing/))?(\w+)/src/(\w+)/", path)
     return match.groups() if match else None
 
 

@@ -72,8 +72,7 @@ class Source:
 
     @property
     def module(self):
-        top = self.path.split("/", 1)[0]
-        return top if top in rules.MODULES else None
+        return rules.module_of(self.path)
 
     @property
     def is_kit(self):
@@ -135,7 +134,7 @@ def check_layers(source, header_homes):
                 yield Finding("layers", source.path, line, f"{source.module} may not include {path}")
             continue
         home = header_homes.get(path)
-        target = home.split("/", 1)[0] if home else (re.match(r"^quern/(\w+)/", path) or [None, None])[1]
+        target = rules.module_of(home) if home else (re.match(r"^quern/(\w+)/", path) or [None, None])[1]
         if (source.module, target) == ("support", "runtime"):
             continue  # check_support() decides
         if target in rules.MODULES and rules.MODULES.index(target) > own_rank:
@@ -161,7 +160,7 @@ def base_headers(documents: dict[str, str]) -> set[str]:
 def check_support(source: Source, header_homes: dict[str, str], base: set[str]) -> Iterator[Finding]:
     """The support layer lies between runtime_base and the runtime, and is not installed."""
     for line, path in source.includes:
-        of_runtime = path.startswith("quern/runtime/") or header_homes.get(path, "").startswith("runtime/")
+        of_runtime = path.startswith("quern/runtime/") or rules.module_of(header_homes.get(path, "")) == "runtime"
         if source.module == "support" and of_runtime and path not in base:
             yield Finding("support", source.path, line, f"{path} is no header of runtime_base (runtime/CMakeLists.txt)")
         if source.is_installed and path.startswith("quern/support/"):

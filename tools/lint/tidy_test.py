@@ -60,10 +60,10 @@ class SupportTest(unittest.TestCase):
 
     def test_it_includes_only_runtime_base(self) -> None:
         text = '#include "quern/runtime/clock.h"\n#include "quern/runtime/system.h"\n#include "quern/remoting/network.h"\n'
-        self.assertEqual(findings(self.CMAKE | {"support/src/a.cc": text}), ["support support/src/a.cc:2", "layers support/src/a.cc:3"])
+        self.assertEqual(findings(self.CMAKE | {"runtime/support/src/a.cc": text}), ["support runtime/support/src/a.cc:2", "layers runtime/support/src/a.cc:3"])
 
     def test_no_installed_header_includes_it(self) -> None:
-        paths = ("cluster/include/quern/internal/a.h", "cluster/src/b.h", "support/include/quern/support/c.h")
+        paths = ("cluster/include/quern/internal/a.h", "cluster/src/b.h", "runtime/support/include/quern/support/c.h")
         files = {path: header(tidy.expected_guard(path), '#include "quern/support/url.h"') for path in paths}
         self.assertEqual(findings(files), [f"support {paths[0]}:8"])
 
@@ -96,7 +96,7 @@ class CopiesTest(unittest.TestCase):
         for mechanism in copies.MECHANISMS:
             for code in self.PLANTED[mechanism.name]:
                 with self.subTest(code):
-                    for path in ("cluster/src/a.cc", "tools/a.cc", "support/src/a.cc"):
+                    for path in ("cluster/src/a.cc", "tools/a.cc", "runtime/support/src/a.cc"):
                         self.assertEqual(findings({path: f"/* A\n thing. */\n{code}\n"}), [f"{mechanism.name} {path}:3"])
                     home = mechanism.home[-1]
                     self.assertEqual(findings({home: header(tidy.expected_guard(home), code), "tests/a.cc": code}), [])
@@ -112,11 +112,11 @@ class CopiesTest(unittest.TestCase):
                      'std::string_view text(a.message().data(), 3); text.starts_with("x");',
                      'auto rest = a.message(); absl::ConsumePrefix(&rest, "x");'):
             with self.subTest(code):
-                self.assertEqual(findings({"channel/src/a.cc": code}), ["error text channel/src/a.cc:1"])
+                self.assertEqual(findings({"cluster/channel/src/a.cc": code}), ["error text cluster/channel/src/a.cc:1"])
 
     def test_the_text_of_an_error_may_be_shown(self) -> None:
         text = 'void F() {\n  auto text = a.message();\n  Log(text, 0 == a.message().size());\n}\nvoid G() {\n  text.find("x");\n}\n'
-        self.assertEqual(findings({"channel/src/a.cc": text}), [])
+        self.assertEqual(findings({"cluster/channel/src/a.cc": text}), [])
 
 
 class FoldersTest(unittest.TestCase):
@@ -293,7 +293,7 @@ class HeaderListTest(unittest.TestCase):
         self.assertEqual(self.listed('internal = ["quern/a.h", "quern/b.h"]'), [f"header list {rules.HEADER_LIST}:1"])
 
     def test_other_headers_need_no_line(self) -> None:
-        for path in ("runtime/include/quern/internal/a.h", "support/include/quern/support/a.h", "bench/include/quern/a.h"):
+        for path in ("runtime/include/quern/internal/a.h", "runtime/support/include/quern/support/a.h", "bench/include/quern/a.h"):
             self.assertEqual(self.listed("programs = []", path), [])
 
 

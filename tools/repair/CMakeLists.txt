@@ -8,5 +8,5 @@ quern_cc_library(
   PRIVATE_DEPS quern::node quern::durable quern::cluster_proto quern::support absl::strings
   COLD INTERNAL)
 # The stored formats of views, locks, states and schedules.
-target_include_directories(quern_tools_repair PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src ${PROJECT_SOURCE_DIR}/durable/src
-                                                      ${PROJECT_SOURCE_DIR}/node/src ${PROJECT_SOURCE_DIR}/runtime/src)
+target_include_directories(quern_tools_repair PRIVATE ${PROJECT_SOURCE_DIR}/cluster/src ${PROJECT_SOURCE_DIR}/service/durable/src
+                                                      ${PROJECT_SOURCE_DIR}/service/node/src ${PROJECT_SOURCE_DIR}/runtime/src)

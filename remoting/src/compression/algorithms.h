@@ -1,5 +1,5 @@
 // The built-in compressors. Each is defined only if the build has found its library. A new one is
-// also named in the settings of node/src/options, and its library in cmake/dependencies.cmake,
+// also named in the settings of service/node/src/options, and its library in cmake/dependencies.cmake,
 // cmake/install.cmake, packages.txt and the Containerfile. It needs an option QUERN_BUILD_<NAME> in
 // the top CMakeLists.txt and an entry in files.cmake. It goes last in BuiltInCompressors(), whose
 // order decides what two nodes use if one lacks the algorithm of the other.

@@ -1,5 +1,5 @@
 // The stop of a System that a signal or RequestStop() has asked for. Unlike Stop(), it first lets actors and
-// grains handle their mailboxes. A node of a cluster has a stop of its own for that (node/src/stop).
+// grains handle their mailboxes. A node of a cluster has a stop of its own for that (service/node/src/stop).
 
 #ifndef QUERN_RUNTIME_SRC_SYSTEM_GRACEFUL_STOP_H_
 #define QUERN_RUNTIME_SRC_SYSTEM_GRACEFUL_STOP_H_

@@ -16,7 +16,7 @@
 
 namespace quern::internal {
 
-// The first fields of the outbox's stored structs (durable/src/outbox/record.h), which are read by position.
+// The first fields of the outbox's stored structs (service/durable/src/outbox/record.h), which are read by position.
 struct WaitingLane {
   struct Address {
     std::string kind;

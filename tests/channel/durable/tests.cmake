@@ -9,5 +9,5 @@ quern_cc_test(
   DEPS quern::channel_nats quern::runtime_testing
   LABELS integration)
 if(TARGET quern_durable_test)
-  target_include_directories(quern_durable_test PRIVATE ${PROJECT_SOURCE_DIR}/channel/providers/nats/src)
+  target_include_directories(quern_durable_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/channel/providers/nats/src)
 endif()

@@ -7,9 +7,9 @@ quern_cc_binary(NAME quern_channel_storm SRCS wire/storm_main.cc DEPS quern_chan
 
 quern_cc_test(
   NAME quern_channel_wire_test
-  SRCS wire/wire_faults_test.cc wire/wire_test.cc wire/frames_test.cc ${PROJECT_SOURCE_DIR}/channel/fuzz/wire_fuzz.cc
+  SRCS wire/wire_faults_test.cc wire/wire_test.cc wire/frames_test.cc ${PROJECT_SOURCE_DIR}/cluster/channel/fuzz/wire_fuzz.cc
   DEPS quern_channel_storms quern::channel_wire_proto absl::btree absl::flat_hash_set)
-target_include_directories(quern_channel_wire_test PRIVATE ${PROJECT_SOURCE_DIR}/channel/fuzz)
+target_include_directories(quern_channel_wire_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/channel/fuzz)
 
 # On sockets, with threads and with processes that are killed.
 quern_cc_test(

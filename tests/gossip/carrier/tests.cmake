@@ -11,10 +11,10 @@ quern_cc_test(
     carrier/search_list_test.cc
     carrier/seeker_test.cc
     carrier/sockets_test.cc
-    ${PROJECT_SOURCE_DIR}/gossip/fuzz/carrier_fuzz.cc
+    ${PROJECT_SOURCE_DIR}/remoting/gossip/fuzz/carrier_fuzz.cc
   DEPS quern::gossip quern::support quern::remoting_testing quern::runtime_testing absl::flat_hash_map quern::support_tls OpenSSL::SSL Threads::Threads)
 target_include_directories(quern_gossip_carrier_test PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests
-                                                             ${PROJECT_SOURCE_DIR}/remoting/src ${PROJECT_SOURCE_DIR}/gossip/fuzz)
+                                                             ${PROJECT_SOURCE_DIR}/remoting/src ${PROJECT_SOURCE_DIR}/remoting/gossip/fuzz)
 if(TARGET quern_gossip_nats)
   target_sources(quern_gossip_carrier_test PRIVATE carrier/nats_discovery_test.cc ../examples/gossip_transport_test.cc)
   target_link_libraries(quern_gossip_carrier_test PRIVATE quern::gossip_nats quern::control_plane_nats)

@@ -1,4 +1,4 @@
-// The files of admin/dashboard, which the build puts into the library (embed.cmake).
+// The files of service/admin/dashboard, which the build puts into the library (embed.cmake).
 
 #ifndef QUERN_ADMIN_SRC_FRONT_DASHBOARD_FILES_H_
 #define QUERN_ADMIN_SRC_FRONT_DASHBOARD_FILES_H_

@@ -6,4 +6,4 @@ quern_cc_library(
   DEPS quern::gossip quern::runtime_testing quern::support absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS absl::strings
   INTERNAL)
-target_include_directories(quern_gossip_testing PUBLIC ${PROJECT_SOURCE_DIR}/gossip/src)
+target_include_directories(quern_gossip_testing PUBLIC ${PROJECT_SOURCE_DIR}/remoting/gossip/src)

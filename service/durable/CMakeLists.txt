@@ -19,7 +19,7 @@ quern_unit(quern_durable erasure src/erasure COLD)
 quern_unit(quern_durable projection src/projection COLD)
 quern_unit(quern_durable workflow src/workflow COLD)
 # Producers wait, and recognise transient errors, as channels do: wait/parker.h and local/passing_errors.h.
-quern_include_sources(quern_durable channel)
+quern_include_sources(quern_durable cluster/channel)
 
-# channel_actors: all of channel/ and durable/ for a program with a System.
+# channel_actors: all of the modules channel and durable for a program with a System.
 quern_cc_library(NAME channel_actors DEPS quern::durable quern::channel_system)

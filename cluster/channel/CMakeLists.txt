@@ -19,7 +19,7 @@ quern_cc_library(
 quern_unit(quern_channel wire src/wire src/stream src/hub)
 quern_unit(quern_channel topic src/topic)
 
-# channel_system: the channels and topics of a System. It is a part of channel_actors (durable/CMakeLists.txt).
+# channel_system: the channels and topics of a System. It is a part of channel_actors (service/durable/CMakeLists.txt).
 quern_cc_library(
   NAME channel_system
   HDRS ${actor_hdrs}

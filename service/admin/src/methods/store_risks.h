@@ -1,5 +1,5 @@
 // The warnings about a control plane that works, but could lose records. A node has a gauge for each
-// (node/src/control_plane/store_risks.h).
+// (service/node/src/control_plane/store_risks.h).
 
 #ifndef QUERN_ADMIN_SRC_METHODS_STORE_RISKS_H_
 #define QUERN_ADMIN_SRC_METHODS_STORE_RISKS_H_

@@ -2,7 +2,7 @@
 if(QUERN_BUILD_TLS)
   add_executable(quern_carrier_fuzz carrier_fuzz.cc carrier_fuzz_main.cc)
   target_link_libraries(quern_carrier_fuzz PRIVATE quern_options quern::gossip quern::support absl::flat_hash_map)
-  target_include_directories(quern_carrier_fuzz PRIVATE ${PROJECT_SOURCE_DIR}/gossip/src)
+  target_include_directories(quern_carrier_fuzz PRIVATE ${PROJECT_SOURCE_DIR}/remoting/gossip/src)
   target_compile_options(quern_carrier_fuzz PRIVATE -fsanitize=fuzzer)
   target_link_options(quern_carrier_fuzz PRIVATE -fsanitize=fuzzer)
 endif()

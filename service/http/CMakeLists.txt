@@ -33,7 +33,7 @@ quern_cc_library(
   DEPS quern::runtime quern::channel_system quern::json quern::http_server
   PRIVATE_DEPS quern::remoting quern::support absl::str_format absl::strings absl::synchronization absl::time protobuf::libprotobuf
                Threads::Threads)
-quern_include_sources(quern_http web)
+quern_include_sources(quern_http service/web)
 quern_unit(quern_http describe COLD src/service/exposed_api src/service/history_streams src/service/http_port src/service/json_schemas src/service/openapi)
 
 if(QUERN_BUILD_FUZZ)

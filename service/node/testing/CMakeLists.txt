@@ -7,5 +7,5 @@ quern_cc_library(
   PRIVATE_DEPS quern::support quern::remoting_testing quern::fibers absl::strings)
 # The cluster steps the schedulers of its nodes, which are private to the runtime, and assembles them as ClusterNode does.
 if(TARGET quern_node_testing)
-  target_include_directories(quern_node_testing PRIVATE ${PROJECT_SOURCE_DIR}/runtime/src ${PROJECT_SOURCE_DIR}/node/src)
+  target_include_directories(quern_node_testing PRIVATE ${PROJECT_SOURCE_DIR}/runtime/src ${PROJECT_SOURCE_DIR}/service/node/src)
 endif()

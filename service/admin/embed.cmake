@@ -1,6 +1,6 @@
 # Writes a source file with the files of the dashboard (src/front/dashboard_files.h).
 #
-# Set by CMakeLists.txt: output, own (the files of admin/dashboard, with | between the paths) and chart_library (a path, or empty).
+# Set by CMakeLists.txt: output, own (the files of service/admin/dashboard, with | between the paths) and chart_library (a path, or empty).
 cmake_minimum_required(VERSION 4.4)
 set(rows)
 function(add_row name file)
