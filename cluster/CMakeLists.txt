@@ -164,8 +164,27 @@ quern_cc_library(
     include/quern/locks.h
     include/quern/quorum.h
   SRCS
+    src/actors/actor_address.cc
+    src/actors/actor_requests.cc
+    src/actors/actor_spawner.cc
+    src/actors/actor_watchers.cc
+    src/actors/actor_watches.cc
+    src/actors/actor_wire.cc
+    src/actors/foreign_peers.cc
+    src/actors/remote_actors.cc
     src/batch/batch_receiver.cc
     src/batch/batch_sender.cc
+    src/calls/call_sender.cc
+    src/calls/caller_shards.cc
+    src/calls/grain_caller.cc
+    src/calls/line_driver.cc
+    src/calls/locate_request.cc
+    src/calls/outgoing_message.cc
+    src/calls/outside_hosts.cc
+    src/calls/parked_lines.cc
+    src/calls/relayed_asks.cc
+    src/calls/route_flush.cc
+    src/calls/waiting_line.cc
     src/client/client_impl.cc
     src/client/client_router.cc
     src/client/contacts.cc
@@ -188,70 +207,52 @@ quern_cc_library(
     src/coordination/own_session.cc
     src/coordination/session_peers.cc
     src/fitness/fitness.cc
-    src/node/actor_address.cc
-    src/node/actor_requests.cc
-    src/node/actor_spawner.cc
-    src/node/call_sender.cc
-    src/node/caller_shards.cc
-    src/node/client_rules.cc
-    src/node/actor_watchers.cc
-    src/node/actor_watches.cc
-    src/node/actor_wire.cc
+    src/fitness/fitness_monitor.cc
+    src/inbound/client_rules.cc
+    src/inbound/home_fence.cc
+    src/inbound/inbound_messages.cc
+    src/inbound/kept_replies.cc
+    src/inbound/lost_routes.cc
+    src/inbound/placement_steps.cc
+    src/leave/departure.cc
+    src/leave/graceful_leave.cc
+    src/member/address_watch.cc
+    src/member/cluster_report.cc
+    src/member/member_list.cc
+    src/member/node_gossip.cc
+    src/member/self_description.cc
     src/node/datacenter_lookup.cc
-    src/node/departure.cc
-    src/node/exit_lock.cc
-    src/node/exit_proof.cc
-    src/node/fitness_monitor.cc
-    src/node/foreign_peers.cc
-    src/node/graceful_leave.cc
-    src/node/grain_caller.cc
-    src/node/inbound_messages.cc
-    src/node/kept_replies.cc
-    src/node/locate_request.cc
-    src/node/member_list.cc
+    src/node/member_router.cc
     src/node/name_check.cc
     src/node/network_host.cc
-    src/node/outgoing_message.cc
-    src/node/outsider_requests.cc
-    src/node/home_fence.cc
-    src/node/lost_routes.cc
-    src/node/relayed_asks.cc
-    src/node/route_flush.cc
-    src/node/waiting_line.cc
     src/node/node.cc
-    src/node/node_gossip.cc
     src/node/node_impl.cc
+    src/node/node_options.cc
     src/node/node_router.cc
     src/node/option_text.cc
-    src/node/line_driver.cc
-    src/node/outside_hosts.cc
-    src/node/parked_lines.cc
-    src/node/placement_steps.cc
-    src/node/process_identity.cc
-    src/node/remote_actors.cc
-    src/node/run_and_wait.cc
-    src/node/address_watch.cc
-    src/node/running_members.cc
-    src/node/same_machine.cc
-    src/node/cluster_report.cc
-    src/node/load_meter.cc
-    src/node/member_router.cc
-    src/node/node_options.cc
-    src/node/relocator.cc
+    src/node/outsider_requests.cc
     src/node/retirement.cc
+    src/node/run_and_wait.cc
+    src/node/running_members.cc
     src/node/upgrade_step.cc
-    src/node/self_description.cc
+    src/process/exit_lock.cc
+    src/process/exit_proof.cc
+    src/process/load_meter.cc
+    src/process/process_identity.cc
+    src/process/same_machine.cc
     src/relocation/catalog_restorer.cc
     src/relocation/eager_heir.cc
     src/relocation/eager_list.cc
     src/relocation/eager_lists.cc
     src/relocation/eager_restorer.cc
+    src/relocation/relocator.cc
     src/relocation/stored_keys.cc
   DEPS quern::runtime quern::remoting quern::gossip quern::cluster_control_plane quern::cluster_protocol absl::synchronization
   PRIVATE_DEPS quern::support quern::cluster_proto quern::lock_proto absl::str_format)
 quern_unit(quern_cluster coordination COLD src/coordination src/relocation)
-quern_unit(quern_cluster fitness COLD src/fitness src/node/fitness_)
-quern_unit(quern_cluster calls src/batch src/client src/node/actor_ src/node/remote_actors)
+quern_unit(quern_cluster fitness COLD src/fitness)
+quern_unit(quern_cluster actors src/actors src/batch src/client)
+quern_unit(quern_cluster calls src/calls src/inbound)
 
 add_subdirectory(testing)
 if(QUERN_BUILD_FUZZ)

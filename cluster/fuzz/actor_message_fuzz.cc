@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "node/actor_wire.h"
+#include "actors/actor_wire.h"
 #include "quern/runtime/check.h"
 
 namespace quern::cluster {

@@ -1,4 +1,4 @@
-#include "node/absences.h"
+#include "actors/absences.h"
 
 #include <chrono>
 #include <memory>

@@ -1,4 +1,4 @@
-#include "node/actor_spawner.h"
+#include "actors/actor_spawner.h"
 
 #include <string>
 

@@ -11,8 +11,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "node/actor_watchers.h"
-#include "node/actor_watches.h"
+#include "actors/actor_watchers.h"
+#include "actors/actor_watches.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/limits.h"
 #include "quern/runtime/random.h"

@@ -1,4 +1,4 @@
-#include "node/actor_wire.h"
+#include "actors/actor_wire.h"
 
 #include <memory>
 #include <string>
@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "actor_message_fuzz.h"
-#include "node/actor_requests.h"
+#include "actors/actor_requests.h"
 #include "quern/cluster/limits.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/runtime/random.h"

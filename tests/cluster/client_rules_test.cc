@@ -1,4 +1,4 @@
-#include "node/client_rules.h"
+#include "inbound/client_rules.h"
 
 #include <string>
 #include <string_view>

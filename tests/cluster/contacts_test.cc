@@ -13,7 +13,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "node/member_list.h"
+#include "member/member_list.h"
 #include "quern/testing/virtual_time.h"
 
 namespace quern::cluster {

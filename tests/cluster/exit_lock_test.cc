@@ -1,4 +1,4 @@
-#include "node/exit_lock.h"
+#include "process/exit_lock.h"
 
 #include <filesystem>
 #include <optional>

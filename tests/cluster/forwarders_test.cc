@@ -1,7 +1,7 @@
 // A new owner learns about forwarders, and a node refuses those that no caller flushes.
 
 #include "directory_world.h"
-#include "node/forwarder_bars.h"
+#include "inbound/forwarder_bars.h"
 
 namespace quern::cluster {
 namespace {

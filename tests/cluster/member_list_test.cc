@@ -1,4 +1,4 @@
-#include "node/member_list.h"
+#include "member/member_list.h"
 
 #include <algorithm>
 #include <memory>

@@ -1,4 +1,4 @@
-#include "node/node_fence.h"
+#include "member/node_fence.h"
 
 #include <memory>
 #include <string>

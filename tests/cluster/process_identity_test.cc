@@ -1,4 +1,4 @@
-#include "node/process_identity.h"
+#include "process/process_identity.h"
 
 #include <array>
 #include <fstream>
@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "../runtime/french_numbers.h"
-#include "node/same_machine.h"
+#include "process/same_machine.h"
 
 namespace quern::cluster {
 namespace {

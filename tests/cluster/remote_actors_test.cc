@@ -1,6 +1,6 @@
 // Actors of two nodes that know each other by Refs: over real sockets, in one process.
 
-#include "node/remote_actors.h"
+#include "actors/remote_actors.h"
 
 #include <chrono>
 #include <string>

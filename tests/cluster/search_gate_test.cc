@@ -1,4 +1,4 @@
-#include "node/search_gate.h"
+#include "calls/search_gate.h"
 
 #include <chrono>
 #include <deque>

@@ -1,4 +1,4 @@
-#include "node/view_publisher.h"
+#include "member/view_publisher.h"
 
 #include <vector>
 

@@ -10,7 +10,7 @@
 #include <gtest/gtest.h>
 
 #include "delivery/census.h"
-#include "node/cluster_report.h"
+#include "member/cluster_report.h"
 #include "quern/admin/otlp_exporter.h"
 #include "quern/channel/system_channels.h"
 #include "quern/channel/system_topics.h"

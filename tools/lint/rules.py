@@ -330,7 +330,7 @@ EXCEPTIONS = (
     Exception_("HTTP client", "tools/dev/port.cc", "a probe that must not block its loop, and reads only the status"),
     Exception_("backoff", "remoting/gossip/testing/src/sim_fabric.cc", "it models the retransmissions of TCP"),
     Exception_("backoff", "runtime/src/scheduler/idle_loop.h", "it adapts to the load, and retries nothing"),
-    Exception_("callback guard", "cluster/src/node/caller_shards.cc", "the pointers count calls that are under way"),
+    Exception_("callback guard", "cluster/src/calls/caller_shards.cc", "the pointers count calls that are under way"),
     Exception_("callback guard", "remoting/gossip/src/messaging/callback_gate.h", "it schedules a handler, and a public header names the class"),
     Exception_("JSON escaping", "service/node/src/options/shown_text.cc", "escapes for a terminal and for TOML"),
     Exception_("JSON escaping", "tools/output/text.cc", "it escapes the characters that control a terminal"),

@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "calls/route_flush.h"
 #include "client/client_router.h"
 #include "client/not_activated.h"
-#include "node/route_flush.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/internal/locations_max.h"
 #include "quern/cluster/locate_request.h"

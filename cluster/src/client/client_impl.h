@@ -10,14 +10,14 @@
 #include <string>
 #include <vector>
 
+#include "actors/remote_actors.h"
 #include "client/contacts.h"
 #include "client/foreign_sessions.h"
 #include "coordination/system_end.h"
-#include "node/inbound_messages.h"
-#include "node/node_context.h"
+#include "inbound/inbound_messages.h"
+#include "member/node_context.h"
+#include "member/view_publisher.h"
 #include "node/node_router.h"
-#include "node/remote_actors.h"
-#include "node/view_publisher.h"
 #include "quern/cluster/client.h"
 #include "quern/cluster/delete_in_process.h"
 #include "quern/runtime/network_seat.h"

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/actor_wire.h"
+#include "actors/actor_wire.h"
 #include "node/datacenter_lookup.h"
 
 namespace quern::cluster {

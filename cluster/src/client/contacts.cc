@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "node/member_list.h"
+#include "member/member_list.h"
 
 namespace quern::cluster {
 namespace {

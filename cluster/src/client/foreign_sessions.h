@@ -21,8 +21,8 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
-#include "node/absences.h"
-#include "node/node_context.h"
+#include "actors/absences.h"
+#include "member/node_context.h"
 
 namespace quern::cluster {
 

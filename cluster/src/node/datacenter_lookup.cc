@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/member_list.h"
+#include "member/member_list.h"
 #include "quern/cluster/node_extension.h"
 #include "quern/cluster/protocol_message.h"
 #include "quern/cluster/v1/datacenter_lookup.pb.h"

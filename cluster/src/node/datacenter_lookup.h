@@ -9,7 +9,7 @@
 
 #include <string>
 
-#include "node/node_context.h"
+#include "member/node_context.h"
 #include "quern/cluster/view.h"
 #include "quern/remoting/network.h"
 #include "quern/runtime/remote_actor.h"

@@ -2,12 +2,12 @@
 
 #include <utility>
 
+#include "calls/route_flush.h"
 #include "coordination/node_locks.h"
+#include "member/self_description.h"
 #include "node/loss_signals.h"
 #include "node/node_options.h"
 #include "node/outsider_requests.h"
-#include "node/route_flush.h"
-#include "node/self_description.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/internal/locations_max.h"
 #include "quern/cluster/network_host.h"

@@ -1,6 +1,6 @@
 #include "node/node_router.h"
 
-#include "node/route_flush.h"
+#include "calls/route_flush.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/internal/reused_memory.h"

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/node_context.h"
-#include "node/remote_actors.h"
+#include "actors/remote_actors.h"
+#include "member/node_context.h"
 #include "quern/cluster/grain_caller.h"
 #include "quern/cluster/name_check.h"
 

@@ -1,8 +1,8 @@
 #include "node/outsider_requests.h"
 
 #include "directory/located.h"
+#include "member/member_list.h"
 #include "node/datacenter_lookup.h"
-#include "node/member_list.h"
 #include "node/store_probe.h"
 #include "quern/cluster/locate_request.h"
 #include "quern/cluster/node_extension.h"

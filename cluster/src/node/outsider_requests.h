@@ -6,7 +6,7 @@
 
 #include <functional>
 
-#include "node/node_context.h"
+#include "member/node_context.h"
 #include "quern/cluster/grain_directory.h"
 #include "quern/remoting/network.h"
 

@@ -11,15 +11,15 @@
 #include <vector>
 
 #include "directory/local_activations.h"
-#include "node/inbound_messages.h"
-#include "node/node_context.h"
-#include "node/relocator.h"
-#include "node/same_machine.h"
+#include "inbound/inbound_messages.h"
+#include "member/node_context.h"
+#include "process/same_machine.h"
 #include "quern/cluster/grain_directory.h"
 #include "quern/cluster/internal/load_meter.h"
 #include "quern/cluster/node_extension.h"
 #include "quern/cluster/simulated_node.h"
 #include "quern/runtime/internal/system_access.h"
+#include "relocation/relocator.h"
 
 namespace quern::cluster {
 

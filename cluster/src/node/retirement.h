@@ -9,7 +9,7 @@
 #include <memory>
 #include <string>
 
-#include "node/node_context.h"
+#include "member/node_context.h"
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/grain_directory.h"
 #include "quern/runtime/network_seat.h"

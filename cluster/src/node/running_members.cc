@@ -8,10 +8,10 @@
 #include <set>
 #include <utility>
 
-#include "node/exit_lock.h"
-#include "node/member_list.h"
+#include "member/member_list.h"
 #include "node/node_options.h"
 #include "node/store_probe.h"
+#include "process/exit_lock.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/network_host.h"
 #include "quern/cluster/run_and_wait.h"

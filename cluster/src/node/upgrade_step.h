@@ -7,7 +7,7 @@
 
 #include <cstdint>
 
-#include "node/node_context.h"
+#include "member/node_context.h"
 #include "quern/runtime/network_seat.h"
 
 namespace quern::cluster {
