@@ -251,8 +251,8 @@ quern_cc_library(
   PRIVATE_DEPS quern::support quern::cluster_proto quern::lock_proto absl::str_format)
 quern_unit(quern_cluster coordination COLD src/coordination src/relocation)
 quern_unit(quern_cluster fitness COLD src/fitness)
-quern_unit(quern_cluster actors src/actors src/batch src/client)
-quern_unit(quern_cluster calls src/calls src/inbound)
+quern_unit(quern_cluster actors src/actors/actor_ src/actors/remote_actors src/batch)
+quern_unit(quern_cluster calls src/calls src/client src/inbound)
 
 add_subdirectory(testing)
 if(QUERN_BUILD_FUZZ)
