@@ -188,14 +188,14 @@ TEST_F(GrainDeactivationTest, AnAskBackFromAnotherNodeDuringOnDeactivateFailsAtO
   const Ref<DoerApi> far = system_.Grain<DoerApi>("far", "elsewhere");
   scene_.on_deactivate = [far](const Status&) { (void)far.Ask(Note{"there"}, 1h); };
   port.Deactivate(id, absl::OkStatus());
-  Message asked = router.Take().second;
+  RemoteMessage asked = router.Take().second;
   InboundMessage back;
   back.kind = "a";
   back.type_name = "test.Note";
   back.call_chain = asked.call_chain();
   std::string outcome;
   back.on_reply = [&](const EncodedReply& reply) { outcome = OutcomeOf(reply.status); };
-  Message inbound = port.Decode(std::move(back)).value();
+  RemoteMessage inbound = port.Decode(std::move(back)).value();
 
   const GrainDelivery delivery = port.DeliverToGrain(id, {}, inbound);
 
