@@ -272,7 +272,7 @@ TEST(ConnectionTest, AStatusThatQuotesAnotherGainsNoCause) {
   const Status sent = absl::NotFoundError("it may run an older program than the sender");
 
   EXPECT_THAT(Replied(sent), ElementsAre("reply 9 " + sent.ToString()));
-  EXPECT_NE(WithPayloads(sent, {}), sent) << "from an older peer, only the text tells the cause";
+  EXPECT_EQ(WithPayloads(sent, {}), sent);
 }
 
 TEST(ConnectionTest, TheNumberOfPayloadsIsLimited) {
@@ -291,7 +291,7 @@ TEST(ConnectionTest, ThePayloadsOfTheRuntimeAreNeitherSentNorAccepted) {
   Status marked = plain;
   marked.SetPayload("quern.x", absl::Cord());
 
-  EXPECT_TRUE(PayloadsOf(marked).empty());
+  EXPECT_EQ(PayloadsOf(marked), PayloadsOf(plain));
   EXPECT_EQ(WithPayloads(plain, {{"quern.x", ""}}), plain);
   EXPECT_NE(WithPayloads(plain, {{"other.x", ""}}), plain);
 }
