@@ -196,13 +196,13 @@ TEST_F(EvictionTest, ASessionEndWithoutProofEvictsNoMember) {
        {remoting::ProbeResult::kSameProcess, remoting::ProbeResult::kInconclusive}) {
     a.probe = probe;
     EndSession(a, b.Identity(), remoting::StreamEnd::kFin);
-    time().RunFor(seconds(10));
+    time().RunFor(seconds(4));  // probes that fail for half a lease are a partition
   }
   a.membership->OnSessionUp(b.Identity());
   a.probe = remoting::ProbeResult::kRefused;
   EndSession(a, b.Identity(), remoting::StreamEnd::kTimeout);
   EndSession(a, b.Identity(), remoting::StreamEnd::kLocal);
-  time().RunFor(seconds(10));
+  time().RunFor(seconds(4));
 
   EXPECT_EQ(a.membership->view()->members.size(), 2u);
 }

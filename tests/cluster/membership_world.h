@@ -79,13 +79,8 @@ class Process : public MembershipPort, public MembershipObserver {
   Process(World& world, const std::string& name, uint8_t number);
 
   void SendToMember(const remoting::PeerAddress& to, remoting::SystemBody body) override;
-  void ProbeMember(const remoting::PeerAddress&, Duration timeout,
-                   std::function<void(remoting::ProbeResult)> done) override {
-    if (probe_takes == Duration::zero()) return executor->Post([this, done] { done(probe); });
-    executor->PostAfter(std::min(probe_takes, timeout), [this, done, timeout] {
-      done(probe_takes > timeout ? remoting::ProbeResult::kInconclusive : probe);
-    });
-  }
+  void ProbeMember(const remoting::PeerAddress& member, Duration timeout,
+                   std::function<void(remoting::ProbeResult)> done) override;
   bool ProcessIsGone(const Member& member) override { return gone.contains(member.node_id); }
   void SetSession(const remoting::PeerAddress& member, bool keep) override {
     sessions[member.process_id[0]] = keep;
@@ -117,7 +112,7 @@ class Process : public MembershipPort, public MembershipObserver {
   Time serving_until = Time::min();
   Status evicted;
   Status frozen;
-  remoting::ProbeResult probe = remoting::ProbeResult::kInconclusive;
+  std::optional<remoting::ProbeResult> probe;  // without it, each living process answers
   Duration probe_takes = Duration::zero();
   std::set<std::string> gone;
   std::map<int, bool> sessions;  // by the number of the process: it is kept
@@ -269,7 +264,7 @@ class World {
   bool beyond_loopback = true;
   std::vector<std::unique_ptr<Process>> processes;
   uint8_t last_number = 0;
-  bool deaf = false;  // messages between members are lost
+  bool deaf = false;  // messages between members are lost, except those that a join needs
 };
 
 inline Process::Process(World& world_in, const std::string& name, uint8_t number)
@@ -304,11 +299,21 @@ inline Process::Process(World& world_in, const std::string& name, uint8_t number
 }
 
 inline void Process::SendToMember(const remoting::PeerAddress& to, remoting::SystemBody body) {
-  if (world.deaf) return;
+  if (world.deaf && !body.type.contains("DialBack")) return;
   world.store_executor->Post([from = Identity(), to, body, &world_now = world] {
     Process* there = world_now.Find(to.process_id);
     if (there == nullptr) return;
     there->executor->Post([there, from, body] { there->membership->OnMessage(from, body); });
+  });
+}
+
+inline void Process::ProbeMember(const remoting::PeerAddress& member, Duration timeout,
+                                 std::function<void(remoting::ProbeResult)> done) {
+  executor->PostAfter(std::min(probe_takes, timeout), [=, this] {
+    using enum remoting::ProbeResult;
+    const bool lives = world.Find(member.process_id) != nullptr;
+    done(probe_takes > timeout ? kInconclusive
+                               : probe.value_or(lives ? kSameProcess : kInconclusive));
   });
 }
 

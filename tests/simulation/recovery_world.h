@@ -26,7 +26,7 @@ namespace quern::cluster {
 
 class RecoveryWorld {
  public:
-  // No message between members arrives, so each one has to learn of a loss from the store.
+  // Members reach each other, but exchange only what a join needs. So each one has to learn of a loss from the store.
   class Process : public MembershipPort, public MembershipObserver {
    public:
     Process(RecoveryWorld& world, std::string name, bool recovers)
@@ -37,15 +37,24 @@ class RecoveryWorld {
     bool serves() const { return joined_ && world_.time.Now() < membership_->serving_until(); }
     const StoreIdentity& store() const { return store_; }
     size_t members() const { return membership_->view()->members.size(); }
+    const remoting::ProcessId& id() const { return id_; }
     testing::VirtualExecutor& executor() { return *executor_; }
 
     LeaseTimes lease = LeaseTimes().DividedBy(10);  // from the next join on
     bool provider_alarm = false;                    // as ControlPlane::store_recreated()
 
-    void SendToMember(const remoting::PeerAddress&, remoting::SystemBody) override {}
-    void ProbeMember(const remoting::PeerAddress&, Duration,
+    void SendToMember(const remoting::PeerAddress& to, remoting::SystemBody body) override {
+      Process* const there = world_.Find(to.process_id);
+      if (there == nullptr || !body.type.contains("DialBack")) return;
+      remoting::NodeIdentity from;
+      from.process_id = id_;
+      there->executor_->Post([there, from, body] { there->membership_->OnMessage(from, body); });
+    }
+    void ProbeMember(const remoting::PeerAddress& member, Duration,
                      std::function<void(remoting::ProbeResult)> done) override {
-      executor_->Post([done] { done(remoting::ProbeResult::kInconclusive); });
+      using enum remoting::ProbeResult;
+      const bool lives = world_.Find(member.process_id) != nullptr;
+      executor_->Post([done, lives] { done(lives ? kSameProcess : kInconclusive); });
     }
     bool ProcessIsGone(const Member&) override { return false; }
     void OnView(const ViewPtr&, bool) override {}
@@ -86,9 +95,10 @@ class RecoveryWorld {
       options.cluster_id = "sim";
       options.store = store;
       options.self.node_id = name_;
-      options.self.process_id = NewProcessId(*random_);
+      options.self.process_id = id_ = NewProcessId(*random_);
       options.self.address = "127.0.0.1:1";
       options.lease = lease;
+      options.lease.outage_max = {};  // peer_lease_test.cc covers a recovery with the peer lease
       options.record_timeout = std::chrono::milliseconds(200);
       options.ends_with_store = recovers_;
       options.store_lost_writes = [this] { return provider_alarm; };
@@ -118,6 +128,7 @@ class RecoveryWorld {
         world_.store.Connect(name_ + ".lease", *executor_);
     std::unique_ptr<StoreRecovery> recovery_;
     std::unique_ptr<Membership> membership_;
+    remoting::ProcessId id_ = {};
     StoreIdentity store_;
     FormerStore former_;
     bool joined_ = false;
@@ -131,6 +142,13 @@ class RecoveryWorld {
     Note(name + " boots");
     processes.erase(name);
     return *(processes[name] = std::make_unique<Process>(*this, name, recovers));
+  }
+
+  Process* Find(const remoting::ProcessId& id) {
+    for (const auto& [name, process] : processes) {
+      if (process != nullptr && process->id() == id) return process.get();
+    }
+    return nullptr;
   }
 
   // Runs until all processes serve in one view of an incarnation from `number` on. Returns that

@@ -9,21 +9,14 @@ namespace quern::cluster {
 namespace {
 
 constexpr uint32_t kStepLevel = quern::internal::kRowsLevel;
-static_assert(kImplicitFinalLevelMax < kStepLevel && kStepLevel <= kProtocolLevelMax);
+static_assert(kImplicitFinalLevelMax < kStepLevel && kStepLevel <= kProtocolLevelMin);
 
 }  // namespace
 
 void UpgradeStep::OnView() {
-  seat_.SetKnowsDerivedKeys(node_.view != nullptr && node_.view->Level() >= kStepLevel,
-                            !awaits_datacenters_);
+  seat_.SetKnowsDerivedKeys(node_.view != nullptr, !awaits_datacenters_);
   if (is_taken_ || node_.options.final_level < kStepLevel) return;
   if (node_.view == nullptr || node_.view->Find(node_.process_id) == nullptr) return;
-  if (node_.view->Level() < kStepLevel) {
-    if (std::exchange(has_logged_wait_, true)) return;
-    return node_.options.logger->Log(LogLevel::kInfo,
-                                     "final_level waits for members of an older version",
-                                     {{"member", node_.view->Oldest()->node_id}});
-  }
   if (awaits_datacenters_) return;
   is_taken_ = true;
   seat_.UpgradeStores();

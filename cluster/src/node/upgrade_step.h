@@ -25,7 +25,6 @@ class UpgradeStep {
   NodeContext& node_;
   NetworkSeat& seat_;
   bool awaits_datacenters_ = node_.options.extension != nullptr;
-  bool has_logged_wait_ = false;
   bool is_taken_ = false;
 };
 

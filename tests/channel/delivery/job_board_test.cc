@@ -14,7 +14,6 @@
 #include "delivery/retry.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/random.h"
-#include "quern/support/cause.h"
 #include "quern/testing/status_matchers.h"
 
 namespace quern::delivery {
@@ -95,7 +94,6 @@ TEST(JobBoardTest, TheCauseAndNotTheWordingSaysThatAWorkerIsTooOld) {
 
   EXPECT_FALSE(ends_the_job(internal::WithCause(absl::NotFoundError("another wording"),
                                                 internal::ErrorCause::kReceiverTooOld)));
-  EXPECT_FALSE(ends_the_job(support::WithWireCauses(text, "")));
   EXPECT_TRUE(ends_the_job(text));
 }
 

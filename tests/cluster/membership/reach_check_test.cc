@@ -14,6 +14,7 @@ TEST_F(ReachCheckTest, AJoinFailsIfALoopbackMemberIsOnAnotherMachine) {
   world_.machine = "two";
 
   Process& b = world_.Join("b");
+  b.probe = remoting::ProbeResult::kInconclusive;
   ASSERT_TRUE(Until([&] { return b.joined.has_value(); }, seconds(9)));
 
   EXPECT_TRUE(absl::IsFailedPrecondition(*b.joined)) << *b.joined;
@@ -42,7 +43,6 @@ TEST_F(ReachCheckTest, AJoinFailsIfAMemberElsewhereCannotReachTheNewNode) {
   world_.host = "127.0.0.1";
 
   Process& b = world_.Join("b");
-  b.probe = remoting::ProbeResult::kSameProcess;
   ASSERT_TRUE(Until([&] { return b.joined.has_value(); }, seconds(9)));
 
   EXPECT_TRUE(HasCause(*b.joined, quern::internal::ErrorCause::kOption, "listen"));
@@ -60,6 +60,7 @@ TEST_F(ReachCheckTest, AJoinFailsIfAMemberElsewhereListensOnLoopback) {
   world_.host = "10.0.0.2";
 
   Process& b = world_.Join("b");
+  b.probe = remoting::ProbeResult::kInconclusive;
   ASSERT_TRUE(Until([&] { return b.joined.has_value(); }, seconds(9)));
 
   EXPECT_TRUE(absl::IsFailedPrecondition(*b.joined)) << *b.joined;
@@ -74,6 +75,7 @@ TEST_F(ReachCheckTest, LoopbackOfAnotherNetworkNamespaceIsOnAnotherMachine) {
   world_.network = "one/net:[2]";
 
   Process& b = world_.Join("b");
+  b.probe = remoting::ProbeResult::kInconclusive;
   ASSERT_TRUE(Until([&] { return b.joined.has_value(); }, seconds(9)));
 
   EXPECT_TRUE(absl::IsFailedPrecondition(*b.joined)) << *b.joined;
@@ -88,6 +90,7 @@ TEST_F(ReachCheckTest, AJoinWithoutTheKeyFailsIfAMemberListensBeyondLoopback) {
   world_.beyond_loopback = false;
 
   Process& b = world_.Join("b");
+  b.probe = remoting::ProbeResult::kInconclusive;
   ASSERT_TRUE(Until([&] { return b.joined.has_value(); }, seconds(9)));
 
   EXPECT_TRUE(HasCause(*b.joined, quern::internal::ErrorCause::kNeedsKey));
@@ -104,7 +107,6 @@ class SlowProbeTest : public MembershipTest {
     world_.Joined("a");
     world_.machine = "another container of it";
     Process& b = world_.Join("b");
-    b.probe = remoting::ProbeResult::kSameProcess;
     b.probe_takes = duration;
     EXPECT_TRUE(Until([&] { return b.joined.has_value(); }, seconds(20)));
     return b.joined.value_or(absl::UnknownError("the join has not ended"));
@@ -140,7 +142,6 @@ TEST_F(ReachCheckTest, ContainersThatShareTheirNetworkFormACluster) {
   world_.machine = "another container of it";
 
   Process& b = world_.Join("b");
-  b.probe = remoting::ProbeResult::kSameProcess;
   ASSERT_TRUE(Until([&] { return b.joined.has_value(); }, seconds(5)));
 
   EXPECT_EQ(*b.joined, absl::OkStatus());

@@ -91,6 +91,8 @@ TEST_F(SuspicionTest, SuspicionsAndRefusalsDoNotEvictAMemberThatRenewsItsLease) 
   for (const auto& each : world_.processes) each->probe = remoting::ProbeResult::kRefused;
 
   SuspectEverywhere(process(5).self.process_id);
+  time().RunFor(seconds(8));  // refusals that last longer are a partition
+  for (const auto& each : world_.processes) each->probe.reset();
   time().RunFor(seconds(100));
 
   EXPECT_TRUE(AllHave(12));

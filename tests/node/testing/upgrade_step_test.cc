@@ -79,7 +79,10 @@ class UpgradeStepTest : public ::testing::Test {
       for (const cluster::Record& record : listed.value()) {
         cluster::v1::View view;
         if (!record.key.ends_with(".view.main") || !view.ParseFromString(record.value)) continue;
-        for (auto& member : *view.mutable_members()) member.set_protocol_max(4);
+        for (auto& member : *view.mutable_members()) {
+          member.set_protocol_min(0);
+          member.set_protocol_max(4);
+        }
         plane->Update(cluster::Table::kControl, record.key, view.SerializeAsString(),
                       record.revision, 1s, [](const cluster::CasResult&) {});
       }
@@ -172,15 +175,19 @@ TEST_F(UpgradeStepTest, NeitherANewClusterNorLevelFourIsTheStep) {
   EXPECT_TRUE(database_.is_older && of_kind_.is_older);
 }
 
-TEST_F(UpgradeStepTest, AllStoresAreUpgradedWhenTheLastOlderMemberHasLeft) {
+TEST_F(UpgradeStepTest, ANodeThatAnOlderMemberKeepsOutUpgradesNoStore) {
   TestCluster& cluster = StartCluster();
   MakeMembersOlder();
+  levels_[0] = 5;
+  ASSERT_THAT(cluster.Stop(0), IsOk());
 
-  Restart(0, 5);
+  cluster.Restart(0);
+  EXPECT_THAT(cluster.Settle().ToString(), HasSubstr("speaks the protocol levels 0 to 4"));
   EXPECT_TRUE(database_.is_older && of_kind_.is_older);
-  EXPECT_THAT(log_.lines(), Contains(HasSubstr("waits for members of an older")).Times(1));
 
   ASSERT_THAT(cluster.Stop(1), IsOk());
+  cluster.Restart(0);
+  ASSERT_THAT(cluster.Settle(), IsOk());
   cluster.RunFor(5s);
   EXPECT_FALSE(database_.is_older || of_kind_.is_older);
 }
