@@ -12,6 +12,7 @@
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster/v1/cluster.pb.h"
 #include "quern/runtime/metrics.h"
+#include "quern/runtime/state.h"
 #include "quern/testing/status_matchers.h"
 #include "quern/testing/step_system.h"
 #include "quern/testing/test_cluster.h"
