@@ -23,6 +23,7 @@ quern_cc_library(
     include/quern/runtime/datacenter_choice.h
     include/quern/runtime/placement.h
     include/quern/runtime/headers.h
+    include/quern/runtime/utf8_text.h
     include/quern/runtime/internal/callback_gate.h
     include/quern/runtime/internal/cause.h
     include/quern/runtime/internal/classic_stream.h

@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <iostream>
 #include <map>
 #include <memory>
 #include <string>
@@ -22,6 +23,7 @@
 #include "quern/runtime/poller.h"
 #include "quern/runtime/random.h"
 #include "quern/runtime/status.h"
+#include "quern/runtime/utf8_text.h"
 #include "quern/testing/fake_clock.h"
 #include "quern/testing/virtual_time.h"
 #include "quern/version.h"
@@ -106,6 +108,26 @@ static_assert(QUERN_VERSION >= 100, "needs Quern 0.1");  // 10000 * major + 100 
 TEST(CheckExample, PassesIfTheConditionHolds) {
   const int passes_ = 0;
   QUERN_CHECK(passes_ == 0);  // "gate.cc:31: bug: passes_ == 0"
+}
+
+// ---- utf8_text.h
+
+std::string ComplaintAbout(const std::string& path, std::string_view bytes) {
+  testing::internal::CaptureStderr();
+  quern::StatusOr<std::string_view> text = quern::Utf8Text(bytes);
+  if (!text.ok()) std::cerr << path << ": " << text.status().message() << "\n";
+  return testing::internal::GetCapturedStderr();
+}
+
+TEST(Utf8TextExample, NamesTheLineOfAnotherEncoding) {
+  EXPECT_EQ(quern::Utf8Text("\xEF\xBB\xBFthé").value(), "thé");
+  // Latin-1, UTF-16, a surrogate, an overlong form, a value above U+10FFFF, and half a character.
+  for (const std::string& bytes :
+       {std::string("th\xE9 "), std::string("t\0", 2), std::string("\xED\xA0\x80"),
+        std::string("\xC0\xAF"), std::string("\xF4\x90\x80\x80"), std::string("\xC3")}) {
+    EXPECT_THAT(ComplaintAbout("menu", "tea\n" + bytes),
+                testing::StartsWith("menu: line 2 is not UTF-8 text; convert"));
+  }
 }
 
 // ---- clock.h and cron.h

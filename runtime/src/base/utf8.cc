@@ -1,36 +1,51 @@
 #include "quern/runtime/internal/utf8.h"
 
-namespace quern::internal {
+#include <algorithm>
+#include <boost/locale/utf.hpp>
+
+#include <absl/strings/str_cat.h>
+
+#include "quern/runtime/utf8_text.h"
+
+namespace quern {
+namespace {
+
+// Returns the length of the longest front of `bytes` that is UTF-8.
+size_t ValidUtf8Bytes(std::string_view bytes) {
+  size_t valid = 0;
+  while (valid < bytes.size()) {
+    const size_t length = internal::Utf8Length(bytes.substr(valid));
+    if (length == 0) break;
+    valid += length;
+  }
+  return valid;
+}
+
+}  // namespace
+
+StatusOr<std::string_view> Utf8Text(std::string_view bytes, size_t first_line) {
+  const std::string_view valid = bytes.substr(0, std::min(ValidUtf8Bytes(bytes), bytes.find('\0')));
+  if (valid.size() < bytes.size()) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "line ", first_line + std::ranges::count(valid, '\n'),
+        " is not UTF-8 text; convert the text with `iconv -f ENCODING -t UTF-8`, where "
+        "ENCODING is its own, such as UTF-16 or LATIN1"));
+  }
+  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+  while (bytes.starts_with(kByteOrderMark)) bytes.remove_prefix(kByteOrderMark.size());
+  return bytes;
+}
+
+namespace internal {
 
 size_t Utf8Length(std::string_view bytes) {
-  const auto at = [&](size_t i) { return static_cast<unsigned char>(bytes[i]); };
-  const auto within = [&](size_t i, unsigned low, unsigned high) {
-    return i < bytes.size() && at(i) >= low && at(i) <= high;
-  };
-  const unsigned lead = at(0);
-  if (lead < 0x80) return 1;
-  if (lead >= 0xC2 && lead <= 0xDF) return within(1, 0x80, 0xBF) ? 2 : 0;
-  if (lead >= 0xE0 && lead <= 0xEF) {
-    const unsigned low = lead == 0xE0 ? 0xA0 : 0x80;
-    const unsigned high = lead == 0xED ? 0x9F : 0xBF;
-    return within(1, low, high) && within(2, 0x80, 0xBF) ? 3 : 0;
-  }
-  if (lead >= 0xF0 && lead <= 0xF4) {
-    const unsigned low = lead == 0xF0 ? 0x90 : 0x80;
-    const unsigned high = lead == 0xF4 ? 0x8F : 0xBF;
-    return within(1, low, high) && within(2, 0x80, 0xBF) && within(3, 0x80, 0xBF) ? 4 : 0;
-  }
-  return 0;
+  namespace utf = boost::locale::utf;
+  const char* end = bytes.data();
+  const utf::code_point code = utf::utf_traits<char>::decode(end, bytes.data() + bytes.size());
+  return code == utf::illegal || code == utf::incomplete ? 0 : end - bytes.data();
 }
 
-bool IsUtf8(std::string_view text) {
-  while (!text.empty()) {
-    const size_t length = Utf8Length(text);
-    if (length == 0) return false;
-    text.remove_prefix(length);
-  }
-  return true;
-}
+bool IsUtf8(std::string_view text) { return ValidUtf8Bytes(text) == text.size(); }
 
 std::string_view Utf8Prefix(std::string_view text, size_t bytes_max) {
   if (text.size() <= bytes_max) return text;
@@ -40,4 +55,5 @@ std::string_view Utf8Prefix(std::string_view text, size_t bytes_max) {
   return text.substr(0, size);
 }
 
-}  // namespace quern::internal
+}  // namespace internal
+}  // namespace quern
