@@ -15,7 +15,6 @@
 namespace quern::tools {
 
 inline constexpr size_t kFileBytesMax = 1u << 20;
-inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 inline constexpr mode_t kSecretMode = 0600;
 inline constexpr mode_t kPublicMode = 0644;
 

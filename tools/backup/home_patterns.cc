@@ -8,7 +8,7 @@
 #include <absl/strings/str_split.h>
 
 #include "quern/runtime/internal/named_kind.h"
-#include "tools/files.h"
+#include "quern/runtime/utf8_text.h"
 #include "tools/output/text.h"
 
 namespace quern::tools {
@@ -45,10 +45,11 @@ Status HomePatterns::Add(const std::string& text) {
   return absl::OkStatus();
 }
 
-Status HomePatterns::AddLines(std::string text) {
-  if (text.starts_with(kByteOrderMark)) text.erase(0, kByteOrderMark.size());
+Status HomePatterns::AddLines(std::string_view bytes) {
+  const StatusOr<std::string_view> text = Utf8Text(bytes);
+  if (!text.ok()) return text.status();
   for (const absl::string_view line :
-       absl::StrSplit(text, absl::ByAnyChar("\r\n"), absl::SkipWhitespace())) {
+       absl::StrSplit(std::string(*text), absl::ByAnyChar("\r\n"), absl::SkipWhitespace())) {
     if (absl::StartsWith(absl::StripAsciiWhitespace(line), "#")) continue;
     if (Status added = Add(std::string(line)); !added.ok()) return added;
   }

@@ -6,6 +6,7 @@
 
 #include <set>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -20,7 +21,7 @@ class HomePatterns {
   // Adds one pattern, or with AddLines() those of a file, which may have blank lines and comments after '#'.
   //   INVALID_ARGUMENT  One has another form, or names a second datacenter for a grain.
   Status Add(const std::string& text);
-  Status AddLines(std::string text);
+  Status AddLines(std::string_view bytes);
 
   // Returns the datacenter of the pattern without '*' that fits, or else of the first other one; "" if none fits.
   // None fits a grain of Quern's own kinds.

@@ -8,6 +8,7 @@
 #include <absl/strings/match.h>
 
 #include "quern/remoting/internal/address.h"
+#include "quern/runtime/utf8_text.h"
 #include "quern/support/url.h"
 #include "tools/command_line.h"
 #include "tools/files.h"
@@ -32,13 +33,13 @@ std::string ListenVariable(const NodeChoice& choice) {
 }
 
 StatusOr<std::string> ReadToken(const std::string& path) {
-  const StatusOr<std::string> text = ReadFile(path);
+  const StatusOr<std::string> bytes = ReadFile(path);
+  const StatusOr<std::string_view> text = bytes.ok() ? Utf8Text(*bytes) : bytes.status();
   if (!text.ok()) {
     return absl::InvalidArgumentError("cannot read the token: " +
                                       std::string(text.status().message()));
   }
-  std::string token = text->substr(0, text->find('\n'));
-  if (token.starts_with(kByteOrderMark)) token.erase(0, kByteOrderMark.size());
+  std::string token(text->substr(0, text->find('\n')));
   absl::StripAsciiWhitespace(&token);
   if (token.empty() || token.size() > kTokenBytesMax ||
       std::ranges::any_of(token, absl::ascii_iscntrl)) {

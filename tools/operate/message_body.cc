@@ -5,7 +5,7 @@
 #include <iostream>
 #include <string_view>
 
-#include "quern/runtime/internal/utf8.h"
+#include "quern/runtime/utf8_text.h"
 #include "tools/files.h"
 
 namespace quern::tools {
@@ -24,9 +24,6 @@ StatusOr<std::string> ReadInput() {
 // Returns what is wrong with `text` and where; nothing if it is JSON.
 std::string ProblemOf(std::string_view text) {
   if (text.find_first_not_of(" \t\r\n") == std::string_view::npos) return "it is empty; write {}";
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
-    return "it is UTF-16; save it as UTF-8";
-  }
   boost::json::parse_options options;
   options.max_depth = kDepthMax;
   boost::json::parser parser({}, options);
@@ -43,19 +40,16 @@ StatusOr<std::string> ReadMessageBody(const std::string& argument) {
   if (argument.empty()) return argument;
   const bool from_input = argument == "-" || argument == "@-";
   const bool from_file = !from_input && argument.starts_with('@');
-  StatusOr<std::string> body = from_input  ? ReadInput()
-                               : from_file ? ReadFile(argument.substr(1))
-                                           : argument;
+  const StatusOr<std::string> bytes = from_input  ? ReadInput()
+                                      : from_file ? ReadFile(argument.substr(1))
+                                                  : argument;
+  const StatusOr<std::string_view> body = bytes.ok() ? Utf8Text(*bytes) : bytes.status();
   if (!body.ok()) {
     return absl::InvalidArgumentError("cannot read the body: " +
                                       std::string(body.status().message()));
   }
-  if (body->starts_with(kByteOrderMark)) body->erase(0, kByteOrderMark.size());
   const std::string problem = ProblemOf(*body);
-  if (problem.empty()) return body;
-  if (!quern::internal::IsUtf8(*body))
-    return absl::InvalidArgumentError(
-        "the body is not JSON: it is not UTF-8; convert it, as with iconv -f latin1 -t utf-8");
+  if (problem.empty()) return std::string(*body);
   return absl::InvalidArgumentError(
       "the body is not JSON: " + problem +
       (from_input || from_file ? "" : R"(. Quote it as in '{"name": "text"}', or write @FILE)"));

@@ -15,8 +15,8 @@
 #include <absl/strings/str_replace.h>
 #include <absl/strings/str_split.h>
 
+#include "quern/runtime/utf8_text.h"
 #include "quern/support/url.h"
-#include "tools/files.h"
 
 namespace quern::tools {
 namespace {
@@ -40,7 +40,6 @@ struct ListWord {
 
 // Returns the words without comments and the dashes of a list. "eu = a" gives "eu=" and "a".
 std::vector<ListWord> WordsOfList(std::string_view text) {
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   const std::vector<std::string> lines = absl::StrSplit(std::string(text), '\n');
   std::vector<ListWord> words;
   for (const std::string& line : lines) {
@@ -201,14 +200,16 @@ bool IsPlainName(std::string_view name) {
          std::ranges::all_of(name, is_allowed);
 }
 
-StatusOr<std::vector<Site>> ParseHostList(std::string_view text,
+StatusOr<std::vector<Site>> ParseHostList(std::string_view bytes,
                                           const std::vector<Region>& regions) {
+  const StatusOr<std::string_view> text = Utf8Text(bytes);
+  if (!text.ok()) return text.status();
   std::vector<Site> sites;
   std::set<std::string> seen;
   Site* site = nullptr;
   std::set<Gap> gaps;  // between the hosts since the last name of a site
   bool is_first = false;
-  for (auto& [word, gap] : WordsOfList(text)) {
+  for (auto& [word, gap] : WordsOfList(*text)) {
     if (std::optional<std::string> name = TakeSiteName(word)) {
       const StatusOr<Site*> named = SiteNamed(*std::move(name), sites);
       if (!named.ok()) return named.status();

@@ -44,7 +44,7 @@ inline std::string WitnessOf(const Region& region) { return region.name + "-" + 
 // Returns the sites in the order of their names, but that named witness last. There are two datacenters, or with
 // regions two or more.
 //   INVALID_ARGUMENT  The message quotes the word at fault, and says what to write.
-StatusOr<std::vector<Site>> ParseHostList(std::string_view text,
+StatusOr<std::vector<Site>> ParseHostList(std::string_view bytes,
                                           const std::vector<Region>& regions = {});
 
 // Returns true for a letter and up to 59 further letters, digits, '-' or '_'. Such a name needs no

@@ -16,18 +16,17 @@
 #include "quern/remoting/limits.h"
 #include "quern/remoting/security.h"
 
+#include "quern/runtime/utf8_text.h"
 #include "quern/support/openssl.h"
 
 namespace quern::remoting {
 namespace {
 
-constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 constexpr std::string_view kPrefix = "quern-key:";
 constexpr std::string_view kIdPrefix = "quern-key-id";
 constexpr size_t kTextBytes = 43;  // of 32 bytes in base64 without its padding
 
 std::string_view Trim(std::string_view line) {
-  if (line.starts_with(kByteOrderMark)) line.remove_prefix(kByteOrderMark.size());
   const size_t begin = line.find_first_not_of(" \t\r");
   if (begin == std::string_view::npos) return {};
   return line.substr(begin, line.find_last_not_of(" \t\r") - begin + 1);
@@ -172,13 +171,13 @@ StatusOr<std::string> NewKey(std::string_view role) {
 }
 
 StatusOr<KeyRing> KeyRing::Parse(std::string_view text) {
-  if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF")) {
-    return LineError(1, "the text is UTF-16; save it as UTF-8");
-  }
   KeyRing ring;
   for (size_t line = 1; !text.empty(); ++line) {
     const size_t end = std::min(text.find('\n'), text.size());
-    const std::string_view content = Trim(text.substr(0, end));
+    // Each line may have a byte order mark, because files of keys are joined with cat.
+    const StatusOr<std::string_view> whole = Utf8Text(text.substr(0, end), line);
+    if (!whole.ok()) return whole.status();
+    const std::string_view content = Trim(*whole);
     text.remove_prefix(std::min(end + 1, text.size()));
     if (content.empty() || content.starts_with('#')) continue;
 

@@ -152,27 +152,20 @@ TEST_F(ConfigTest, KeysAndValuesHaveSeveralForms) {
 }
 
 TEST_F(ConfigTest, FilesAreReadAsEditorsSaveThem) {
-  const auto utf16 = [](std::u16string_view text, bool big_endian) {
-    std::string bytes;
-    for (const char16_t unit : text) {
-      for (const int shift : {0, 8})
-        bytes += static_cast<char>(unit >> (big_endian ? 8 - shift : shift));
-    }
-    return bytes;
-  };
-  const std::u16string marked = u"\uFEFF# a\r\nzone = '\u00E9\U0001F600'\r\n";
-
-  for (const std::string& bytes :
-       {std::string("\xEF\xBB\xBF# a\r\nzone = '\u00E9\U0001F600'\r\n"),
-        std::string("# a\rzone = '\u00E9\U0001F600'"), utf16(marked, false), utf16(marked, true),
-        utf16(marked.substr(1), false), utf16(marked.substr(1), true)}) {
+  for (const char* bytes :
+       {"\xEF\xBB\xBF# a\r\nzone = '\u00E9\U0001F600'\r\n", "# a\rzone = '\u00E9\U0001F600'"}) {
     EXPECT_EQ(Load(bytes).zone, "\u00E9\U0001F600");
   }
-  for (const char* empty : {"", "\n", "\xEF\xBB\xBF", "\xFF\xFE", "# a", "[admin]"}) {
+  for (const char* empty : {"", "\n", "\xEF\xBB\xBF", "# a", "[admin]"}) {
     EXPECT_EQ(Check(empty), "");
   }
-  EXPECT_EQ(Check("\nzone = 'caf\xE9'"),
-            "q.toml:2: this line is not UTF-8 or UTF-16: save the file as UTF-8");
+}
+
+TEST_F(ConfigTest, AnotherEncodingIsRefusedWithTheCommandThatConvertsIt) {
+  EXPECT_THAT(Check("\nzone = 'caf\xE9'"),
+              HasSubstr("q.toml: line 2 is not UTF-8 text; convert the text with `iconv"));
+  EXPECT_THAT(Check(std::string("\xFF\xFE#\0", 4)), HasSubstr("q.toml: line 1 is not UTF-8"));
+  EXPECT_THAT(Check(std::string("#\0\n\0", 4)), HasSubstr("q.toml: line 1 is not UTF-8"));
 }
 
 TEST_F(ConfigTest, TheDataFolderIsReadAsAShellWouldOrIsRefused) {
@@ -191,7 +184,8 @@ TEST_F(ConfigTest, TheDataFolderIsReadAsAShellWouldOrIsRefused) {
 
   std::filesystem::create_directories("~/shop");
   Write("", "~/shop/state.db");
-  EXPECT_EQ(Load("data = '~/shop'").data, "~/shop");
+  EXPECT_THAT(Check("data = '~/shop'"), HasSubstr("write \"./~/shop\""));
+  EXPECT_EQ(Load("data = './~/shop'").data, "./~/shop");
 }
 
 TEST_F(ConfigTest, ALabelNeedsAKeyAndAValue) {

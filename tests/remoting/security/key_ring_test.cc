@@ -96,7 +96,7 @@ TEST(KeyRingTest, AMistakeIsReportedWithItsLineAndWithoutTheSecret) {
       {text, "line 1: this is neither a key"},
       {key + "\r" + key, "line 1: the key must have 43 characters after its role"},
       {"-----BEGIN PRIVATE KEY-----\n" + text + "\n", "line 1: this is a PEM file"},
-      {"\xFF\xFEq", "line 1: the text is UTF-16"},
+      {"\xFF\xFEq", "line 1 is not UTF-8 text; convert the text with `iconv"},
   };
 
   for (const auto& mistake : kMistakes) {

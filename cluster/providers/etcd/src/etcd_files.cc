@@ -8,6 +8,8 @@
 
 #include "etcd_limits.h"
 
+#include "quern/runtime/utf8_text.h"
+
 namespace quern::cluster {
 
 Status EtcdFileError(std::string_view option, const std::string& problem) {
@@ -36,16 +38,18 @@ StatusOr<std::string> ReadEtcdFile(std::string_view option, const std::string& p
 }
 
 StatusOr<EtcdCredentials> ReadEtcdCredentials(const std::string& path) {
-  StatusOr<std::string> text = ReadEtcdFile("credentials_file", path);
-  if (!text.ok()) return text.status();
-  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
-  if (text->starts_with(kByteOrderMark)) text->erase(0, kByteOrderMark.size());
-  absl::StripAsciiWhitespace(&*text);
-  const size_t colon = text->find(':');
-  if (colon == 0 || colon == std::string::npos || text->find('\n') != std::string::npos) {
+  const StatusOr<std::string> bytes = ReadEtcdFile("credentials_file", path);
+  if (!bytes.ok()) return bytes.status();
+  const StatusOr<std::string_view> text = Utf8Text(*bytes);
+  if (!text.ok())
+    return EtcdFileError("credentials_file", path + ": " + std::string(text.status().message()));
+  std::string line(*text);
+  absl::StripAsciiWhitespace(&line);
+  const size_t colon = line.find(':');
+  if (colon == 0 || colon == std::string::npos || line.contains('\n')) {
     return EtcdFileError("credentials_file", path + " must have one line, USER:PASSWORD");
   }
-  return EtcdCredentials{text->substr(0, colon), text->substr(colon + 1)};
+  return EtcdCredentials{line.substr(0, colon), line.substr(colon + 1)};
 }
 
 }  // namespace quern::cluster

@@ -5,12 +5,12 @@
 #include <cstring>
 
 #include "jetstream_wire.h"
+#include "quern/runtime/utf8_text.h"
 #include "quern/support/nats_url.h"
 
 namespace quern::cluster {
 namespace {
 
-constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 constexpr size_t kSeedBytes = 58;  // of a user, in base32
 
 std::string_view Trim(std::string_view text) {
@@ -45,9 +45,11 @@ Status Invalid(const char* problem) { return absl::InvalidArgumentError(problem)
 
 }  // namespace
 
-StatusOr<NatsLogin> NatsLogin::Parse(std::string_view text, int64_t now) {
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-  text = Trim(text);
+StatusOr<NatsLogin> NatsLogin::Parse(std::string_view bytes, int64_t now) {
+  const StatusOr<std::string_view> whole = Utf8Text(bytes);
+  if (!whole.ok())
+    return absl::InvalidArgumentError("is unreadable: " + std::string(whole.status().message()));
+  const std::string_view text = Trim(*whole);
   if (text.empty()) return Invalid("is empty");
   if (text.find("-----BEGIN NATS") != std::string_view::npos) return ParseCreds(text, now);
   // A private key in a wrong place must not be sent to a server as a token.

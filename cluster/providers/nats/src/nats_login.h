@@ -26,7 +26,7 @@ class NatsLogin {
 
   // Parses the text of a credentials_file (NatsSecurity). `now` is in seconds since 1970.
   //   INVALID_ARGUMENT  The text has another form, or the JWT has expired.
-  static StatusOr<NatsLogin> Parse(std::string_view text, int64_t now);
+  static StatusOr<NatsLogin> Parse(std::string_view bytes, int64_t now);
 
   // Sets the options of the client library. This object must outlive each attempt to connect with
   // them.

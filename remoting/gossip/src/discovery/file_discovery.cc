@@ -10,6 +10,7 @@
 
 #include "discovery/discovery_limits.h"
 #include "quern/gossip/discovery.h"
+#include "quern/runtime/utf8_text.h"
 #include "quern/support/fd.h"
 
 namespace quern::gossip {
@@ -31,14 +32,13 @@ StatusOr<std::string> ReadSeedFile(const std::string& path) {
   return text;
 }
 
-StatusOr<std::vector<std::string>> SeedsIn(absl::string_view text) {
-  if (absl::StartsWith(text, "\xFF\xFE") || absl::StartsWith(text, "\xFE\xFF")) {
-    return absl::InvalidArgumentError("its text is UTF-16; save it as UTF-8");
-  }
+StatusOr<std::vector<std::string>> SeedsIn(std::string_view bytes) {
+  const StatusOr<std::string_view> whole = Utf8Text(bytes);
+  if (!whole.ok()) return whole.status();
+  const absl::string_view text(whole->data(), whole->size());
   if (absl::StrContains(text, "quern-key:")) {  // its lines must not reach the log
     return absl::InvalidArgumentError("it is a key file; give the path of the list of seeds");
   }
-  absl::ConsumePrefix(&text, "\xEF\xBB\xBF");
   std::vector<std::string> seeds;
   for (const absl::string_view line : absl::StrSplit(text, absl::ByAnyChar("\r\n"))) {
     for (const absl::string_view seed : absl::StrSplit(

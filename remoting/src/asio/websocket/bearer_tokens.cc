@@ -7,15 +7,14 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
-#include <absl/strings/strip.h>
 
 #include "asio/websocket/websocket_limits.h"
+#include "quern/runtime/utf8_text.h"
 
 namespace quern::remoting {
 namespace {
 
 constexpr absl::string_view kScheme = "Bearer ";
-constexpr absl::string_view kByteOrderMark = "\xEF\xBB\xBF";
 
 // Removes surrounding blanks and the scheme. Returns false if there is no scheme.
 bool ConsumeScheme(absl::string_view* text) {
@@ -60,7 +59,10 @@ StatusOr<std::unique_ptr<BearerTokens>> BearerTokens::Load(const std::string& op
   const std::string what = option + " \"" + file + "\"";
   int number = 1;
   for (std::string line; std::getline(in, line); ++number) {
-    absl::string_view token = absl::StripPrefix(line, kByteOrderMark);
+    const StatusOr<std::string_view> text = Utf8Text(line, number);
+    if (!text.ok())
+      return absl::InvalidArgumentError(what + ": " + std::string(text.status().message()));
+    absl::string_view token(text->data(), text->size());
     ConsumeScheme(&token);
     if (token.empty() || token.front() == '#') continue;
     const std::string name = ConsumeName(&token);

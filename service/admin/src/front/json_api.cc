@@ -16,6 +16,7 @@
 #include "http/http_rules.h"
 #include "json/typed_body.h"
 #include "quern/runtime/internal/utf8.h"
+#include "quern/runtime/utf8_text.h"
 
 namespace quern::admin {
 namespace {
@@ -84,7 +85,9 @@ void CutUnanswered(Message& response) {
 
 StatusOr<std::unique_ptr<Message>> ParseRequest(const Method& method, const HttpRequest& http) {
   std::unique_ptr<Message> request = method.NewRequest();
-  const std::string body(absl::StripPrefix(http.body, "\xEF\xBB\xBF"));
+  const StatusOr<std::string_view> text = Utf8Text(http.body);
+  if (!text.ok()) return text.status();
+  const std::string body(*text);
   if (HasUnknownEscape(body)) {
     return absl::InvalidArgumentError("the JSON has an unknown escape; write a backslash twice");
   }

@@ -12,6 +12,7 @@
 #include <absl/strings/str_split.h>
 #include <absl/strings/strip.h>
 
+#include "quern/runtime/utf8_text.h"
 #include "quern/support/ip_address.h"
 #include "quern/support/url.h"
 #include "quern/version.h"
@@ -83,7 +84,7 @@ std::string AddHeader(absl::string_view name, absl::string_view value, Collector
       std::ranges::any_of(value, absl::ascii_iscntrl)) {
     return "is not a header such as \"Authorization: Bearer TOKEN\"";
   }
-  if (lower.size() + value.size() > otlp_limits::kHeadersFileBytesMax) {  // Beast throws at 64 KiB
+  if (lower.size() + value.size() > otlp_limits::kHeadersFileBytesMax) {
     return absl::StrCat("has over ", otlp_limits::kHeadersFileBytesMax, " bytes");
   }
   for (const char* own :
@@ -110,10 +111,15 @@ StatusOr<std::string> ReadHeadersFile(const std::string& path) {
 
 // Accepts "name=value" as well, which is how vendors show their keys.
 Status AddHeadersOfFile(const std::string& path, Collector& collector) {
-  const StatusOr<std::string> text = ReadHeadersFile(path);
-  if (!text.ok()) return text.status();
+  const StatusOr<std::string> bytes = ReadHeadersFile(path);
+  if (!bytes.ok()) return bytes.status();
+  const StatusOr<std::string_view> text = Utf8Text(*bytes);
+  if (!text.ok()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("headers_file: ", path, ": ", text.status().message()));
+  }
   int number = 0;
-  for (absl::string_view line : absl::StrSplit(absl::StripPrefix(*text, "\xEF\xBB\xBF"), '\n')) {
+  for (absl::string_view line : absl::StrSplit(std::string(*text), '\n')) {
     ++number;
     line = absl::StripAsciiWhitespace(line);
     if (line.empty() || line.front() == '#') continue;

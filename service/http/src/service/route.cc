@@ -11,6 +11,7 @@
 
 #include "base/text.h"
 #include "quern/admin/http_limits.h"
+#include "quern/runtime/utf8_text.h"
 #include "quern/support/url.h"
 
 namespace quern::admin {
@@ -140,11 +141,11 @@ StatusOr<Route> FindRoute(const ExposedApi& api, const HttpRequest& request) {
 
 // curl calls any body a form.
 bool HasForm(const HttpRequest& request) {
-  const size_t first = request.body.find_first_not_of(" \t\r\n\xEF\xBB\xBF");
-  return absl::StartsWithIgnoreCase(request.content_type, "application/x-www-form-urlencoded") &&
-         first != std::string::npos &&
-         std::string_view("{[\"<").find(request.body[first]) == std::string_view::npos &&
-         request.body.find('=') != std::string::npos;
+  if (!absl::StartsWithIgnoreCase(request.content_type, "application/x-www-form-urlencoded"))
+    return false;
+  const std::string_view body = Utf8Text(request.body).value_or(request.body);
+  const size_t first = body.find_first_not_of(" \t\r\n");
+  return body.contains('=') && !std::string_view("{[\"<").contains(body[first]);
 }
 
 StatusOr<HttpCall::Pairs> ParametersOf(const Route& route, const HttpRequest& request) {

@@ -4,13 +4,14 @@
 #include <map>
 #include <utility>
 
+#include <absl/strings/str_replace.h>
 #include "options/data_folder.h"
 #include "options/excerpt.h"
 #include "options/node_settings.h"
 #include "options/shown_text.h"
-#include "options/text_file.h"
 #include "options/toml_reader.h"
 #include "quern/cluster/option_text.h"
+#include "quern/runtime/utf8_text.h"
 
 namespace quern::internal {
 namespace {
@@ -71,17 +72,16 @@ bool Fits(const Setting& setting, const TomlEntry& entry) {
 // The application of one file.
 class ConfigFile {
  public:
-  ConfigFile(const std::string& path, std::string_view bytes, ClusterNodeOptions& options,
+  ConfigFile(const std::string& path, std::string_view text, ClusterNodeOptions& options,
              SettingOrigins& origins, bool knows_program)
       : path_(Printable(path)),
-        text_(DecodeText(bytes)),
+        text_(absl::StrReplaceAll(std::string(text), {{"\r\n", "\n"}, {"\r", "\n"}})),
         table_(options),
         knows_program_(knows_program),
         options_(options),
         origins_(origins) {}
 
   Status Apply() {
-    if (Status valid = CheckEncoding(); !valid.ok()) return valid;
     const StatusOr<TomlDocument> document = ReadToml(text_);
     if (!document.ok()) return document.status();
     if (document->error) return SyntaxError(*document->error);
@@ -104,18 +104,6 @@ class ConfigFile {
 
   Status Error(size_t line, const std::string& what) const {
     return absl::InvalidArgumentError(Place(line) + ": " + what);
-  }
-
-  Status CheckEncoding() const {
-    std::string_view rest = text_;
-    for (size_t number = 1; !rest.empty(); ++number) {
-      const std::string_view line = rest.substr(0, rest.find('\n'));
-      if (line.find('\0') != line.npos || !cluster::CheckText("", line).ok()) {
-        return Error(number, "this line is not UTF-8 or UTF-16: save the file as UTF-8");
-      }
-      rest.remove_prefix(std::min(line.size() + 1, rest.size()));
-    }
-    return absl::OkStatus();
   }
 
   // The parser's own words are not shown. They may quote a secret, and they mislead after the most common
@@ -226,7 +214,11 @@ class ConfigFile {
 Status ApplyConfigFile(const std::string& path, std::string_view bytes, ClusterNodeOptions& options,
                        SettingOrigins& origins, bool knows_program) {
   origins.file = path;
-  return ConfigFile(path, bytes, options, origins, knows_program).Apply();
+  const StatusOr<std::string_view> text = Utf8Text(bytes);
+  if (!text.ok())
+    return absl::InvalidArgumentError(Printable(path) + ": " +
+                                      std::string(text.status().message()));
+  return ConfigFile(path, *text, options, origins, knows_program).Apply();
 }
 
 }  // namespace quern::internal

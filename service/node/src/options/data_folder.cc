@@ -12,7 +12,11 @@ namespace quern::internal {
 StatusOr<std::string> ExpandDataFolder(const std::string& typed) {
   if (!typed.starts_with('~') && !typed.starts_with('$')) return typed;
   std::error_code error;
-  if (!std::filesystem::is_empty(typed, error) && !error) return typed;
+  if (!std::filesystem::is_empty(typed, error) && !error) {
+    return absl::InvalidArgumentError(
+        "a folder that is literally named so has files. Move them, or to use it write \"./" +
+        typed + "\"");
+  }
   const bool has_braces = typed.starts_with("${");
   const size_t end = has_braces ? typed.find('}') + 1 : std::min(typed.find('/'), typed.size());
   const std::string head = typed.substr(0, end);

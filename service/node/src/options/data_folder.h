@@ -9,9 +9,9 @@
 
 namespace quern::internal {
 
-// Replaces a leading ~, $NAME or ${NAME}, unless the folder as it is typed has files: earlier versions have
-// kept the state there. Blocks the thread.
-//   INVALID_ARGUMENT  The variable is not set, or the text has another such form.
+// Replaces a leading ~, $NAME or ${NAME}. Blocks the thread.
+//   INVALID_ARGUMENT  The variable is not set, the text has another such form, or the folder as it is typed
+//                     has files, which may be the state of the node.
 StatusOr<std::string> ExpandDataFolder(const std::string& typed);
 
 }  // namespace quern::internal

@@ -5,8 +5,6 @@
 #include <memory>
 #include <system_error>
 
-#include <absl/strings/str_replace.h>
-
 #include "options/config_limits.h"
 #include "options/shown_text.h"
 
@@ -25,33 +23,6 @@ Status CannotRead(const std::string& path, int error) {
   return CannotRead(path, code, std::generic_category().message(error));
 }
 
-void AppendUtf8(char32_t code, std::string& text) {
-  constexpr char32_t kFirstBytes[] = {0x00, 0xC0, 0xE0, 0xF0};
-  const int further = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-  text += static_cast<char>(kFirstBytes[further] | code >> (6 * further));
-  for (int i = further - 1; i >= 0; --i) text += static_cast<char>(0x80 | (code >> (6 * i) & 0x3F));
-}
-
-// A surrogate without its partner, and an odd byte at the end, become bytes that are not UTF-8.
-std::string FromUtf16(std::string_view bytes, bool big_endian) {
-  const auto unit = [&](size_t at) -> char32_t {
-    const auto first = static_cast<unsigned char>(bytes[at]);
-    const auto second = static_cast<unsigned char>(bytes[at + 1]);
-    return big_endian ? first << 8 | second : second << 8 | first;
-  };
-  std::string text;
-  for (size_t at = 0; at + 1 < bytes.size(); at += 2) {
-    char32_t code = unit(at);
-    if ((code & 0xFC00) == 0xD800 && at + 3 < bytes.size() && (unit(at + 2) & 0xFC00) == 0xDC00) {
-      at += 2;
-      code = 0x10000 + ((code & 0x3FF) << 10) + (unit(at) & 0x3FF);
-    }
-    AppendUtf8(code, text);
-  }
-  if (bytes.size() % 2 != 0) text += '\xFF';
-  return text;
-}
-
 }  // namespace
 
 StatusOr<std::string> ReadSmallFile(const std::string& path) {
@@ -66,15 +37,6 @@ StatusOr<std::string> ReadSmallFile(const std::string& path) {
                       "it is larger than " + std::to_string(kConfigFileBytesMax >> 10) + " KiB");
   }
   return bytes;
-}
-
-std::string DecodeText(std::string_view bytes) {
-  constexpr std::string_view kMark = "\xEF\xBB\xBF";
-  const bool big = bytes.starts_with("\xFE\xFF") || (bytes.size() >= 2 && bytes[0] == '\0');
-  const bool little = bytes.starts_with("\xFF\xFE") || (bytes.size() >= 2 && bytes[1] == '\0');
-  std::string text = big || little ? FromUtf16(bytes, big) : std::string(bytes);
-  while (text.starts_with(kMark)) text.erase(0, kMark.size());
-  return absl::StrReplaceAll(text, {{"\r\n", "\n"}, {"\r", "\n"}});
 }
 
 }  // namespace quern::internal

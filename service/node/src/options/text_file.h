@@ -1,10 +1,9 @@
-// Reads a text file as editors save it.
+// Reads a small file whole.
 
 #ifndef QUERN_NODE_SRC_OPTIONS_TEXT_FILE_H_
 #define QUERN_NODE_SRC_OPTIONS_TEXT_FILE_H_
 
 #include <string>
-#include <string_view>
 
 #include "quern/runtime/status.h"
 
@@ -15,10 +14,6 @@ namespace quern::internal {
 //   PERMISSION_DENIED  It may not be read.
 //   INVALID_ARGUMENT   It is a folder, is larger than kConfigFileBytesMax, or fails for another reason.
 StatusOr<std::string> ReadSmallFile(const std::string& path);
-
-// Returns the text as UTF-8 without a byte order mark, and with '\n' for CRLF and CR. UTF-16 of both
-// byte orders is recognised by its mark, or by an ASCII character at its start. A pure function.
-std::string DecodeText(std::string_view bytes);
 
 }  // namespace quern::internal
 

@@ -8,7 +8,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "quern/admin/http_limits.h"
-#include "quern/runtime/internal/utf8.h"
+#include "quern/runtime/utf8_text.h"
 
 // Another name for its namespace lets a program compile or link Boost.JSON itself.
 #define json quern_json
@@ -81,10 +81,12 @@ class JsonTree::Builder {
   std::string part_;
 };
 
-StatusOr<JsonTree> JsonTree::Parse(std::string_view json) {
+StatusOr<JsonTree> JsonTree::Parse(std::string_view bytes) {
   namespace library = boost::quern_json;
-  if (json.size() > INT32_MAX) return absl::InvalidArgumentError("the JSON has 2 GiB or more");
-  if (json.starts_with("\xEF\xBB\xBF")) json.remove_prefix(3);
+  if (bytes.size() > INT32_MAX) return absl::InvalidArgumentError("the JSON has 2 GiB or more");
+  const StatusOr<std::string_view> text = Utf8Text(bytes);
+  if (!text.ok()) return text.status();
+  const std::string_view json = *text;
   JsonTree tree;
   tree.nodes_.reserve(16);
   tree.texts_.reserve(json.size());
@@ -94,19 +96,13 @@ StatusOr<JsonTree> JsonTree::Parse(std::string_view json) {
   boost::system::error_code error;
   const size_t read = parser.write_some(/*more=*/false, json.data(), json.size(), error);
   if (!error && read == json.size()) return tree;
-  if (json.find('\0') != std::string_view::npos)
-    return absl::InvalidArgumentError("the JSON has zero bytes, as UTF-16 does: send it as UTF-8");
   if (error == library::error::too_deep)
     return absl::InvalidArgumentError(
         absl::StrCat("the JSON is nested deeper than ", kJsonDepthMax, " levels"));
   const std::string_view before = json.substr(0, read);
-  const bool is_utf8 = internal::IsUtf8(json);
-  return absl::InvalidArgumentError(absl::StrCat("the text is no JSON: ",
-                                                 !is_utf8 ? "it is not UTF-8"
-                                                 : error  ? error.message()
-                                                          : "a second value",
-                                                 " at line ", 1 + std::ranges::count(before, '\n'),
-                                                 ", column ", read - before.rfind('\n')));
+  return absl::InvalidArgumentError(
+      absl::StrCat("the text is no JSON: ", error ? error.message() : "a second value", " at line ",
+                   1 + std::ranges::count(before, '\n'), ", column ", read - before.rfind('\n')));
 }
 
 }  // namespace quern::admin

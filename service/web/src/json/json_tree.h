@@ -33,7 +33,7 @@ class JsonTree {
 
   // Parses a text of less than 2 GiB. It may begin with a byte order mark.
   //   INVALID_ARGUMENT  It is no JSON in UTF-8, or nested deeper than kJsonDepthMax.
-  static StatusOr<JsonTree> Parse(std::string_view json);
+  static StatusOr<JsonTree> Parse(std::string_view bytes);
 
   // Adds a member to the root, which must be an object. Only a list has several texts, of the type `element`.
   void AddMember(std::string_view key, Type type, std::span<const std::string> texts,

@@ -25,6 +25,7 @@
 #include "base/text.h"
 #include "json/schema_descriptors.h"
 #include "json/typed_body.h"
+#include "quern/runtime/utf8_text.h"
 
 namespace quern::admin {
 namespace {
@@ -303,8 +304,9 @@ StatusOr<std::string> MessageJson::ToProtobuf(const std::string& json, bool igno
 }
 
 StatusOr<std::string> MessageJson::Encode(std::string_view json, bool ignores_unknown) const {
-  const std::string text(
-      absl::StripAsciiWhitespace(absl::StripPrefix({json.data(), json.size()}, "\xEF\xBB\xBF")));
+  const StatusOr<std::string_view> whole = Utf8Text(json);
+  if (!whole.ok()) return whole.status();
+  const std::string text(absl::StripAsciiWhitespace({whole->data(), whole->size()}));
   const bool is_message = kind_ == Kind::kSchema || kind_ == Kind::kProtobuf;
   if (text.empty() && is_message) return std::string();
   const StatusOr<std::string> bytes =
