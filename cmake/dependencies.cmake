@@ -94,6 +94,11 @@ if(QUERN_BUILD_CLUSTER)
   endif()
   quern_part_needs(CLUSTER Protobuf_FOUND "a cluster" protobuf)
 endif()
+pkg_check_modules(QUERN_CURL IMPORTED_TARGET libcurl>=7.87)  # for CURLOPT_QUICK_EXIT
+quern_part_needs(CLUSTER QUERN_CURL_FOUND "a cluster" "libcurl 7.87 or later")
+block(PROPAGATE QUERN_BUILD_FETCH)  # the runtime alone is whole without it
+  quern_part_needs(FETCH QUERN_CURL_FOUND "Fetch()" "libcurl 7.87 or later")
+endblock()
 if(QUERN_BUILD_CLUSTER)
   pkg_check_modules(QUERN_CARES IMPORTED_TARGET libcares)
   if(PROJECT_IS_TOP_LEVEL)
@@ -144,8 +149,7 @@ if(QUERN_STATIC)  # distributions have no static Kerberos, which their libpq and
   set(QUERN_BUILD_FETCH OFF)
   set(QUERN_BUILD_POSTGRES OFF)
 endif()
-block(PROPAGATE QUERN_BUILD_FETCH QUERN_BUILD_POSTGRES)  # nothing else needs them, so the build stays whole without them
-  quern_find_modules(FETCH QUERN_CURL "Fetch()" "libcurl 7.85 or later" libcurl>=7.85)  # for CURLOPT_PROTOCOLS_STR
+block(PROPAGATE QUERN_BUILD_POSTGRES)  # nothing else needs it, so the build stays whole without it
   quern_find_modules(POSTGRES QUERN_PQ "the state store on PostgreSQL" "libpq 14 or later" libpq>=14)  # for pipelines
 endblock()
 

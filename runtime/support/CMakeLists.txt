@@ -29,12 +29,9 @@ quern_cc_library(
   NAME support_http PRIVATE COLD
   SRCS src/http_client.cc
   DEPS quern::support
-  PRIVATE_DEPS ${tls} Boost::headers Threads::Threads)
+  PRIVATE_DEPS ${tls} PkgConfig::QUERN_CURL)
 if(QUERN_BUILD_TLS)
   target_compile_definitions(quern_support_http PRIVATE QUERN_HTTP_TLS)
-endif()
-if(QUERN_SANITIZE MATCHES "thread")
-  target_compile_definitions(quern_support_http PRIVATE BOOST_ASIO_DISABLE_FENCED_BLOCK)  # as in remoting
 endif()
 
 if(QUERN_BUILD_NATS)

@@ -6,6 +6,7 @@
 import email.utils
 import json
 import pathlib
+import re
 import shutil
 import socket
 import subprocess
@@ -201,12 +202,12 @@ class RequestTest(Case):
                         "-addext", "subjectAltName=DNS:localhost", "-keyout", key, "-out", certificate], check=True, capture_output=True)
         collector = self.collector(certificate=(certificate, key))
         trust = {"OTEL_EXPORTER_OTLP_CERTIFICATE": certificate}
-        for host, variables, why in (("localhost", {}, "self-signed certificate"), ("127.0.0.1", trust, "IP address mismatch")):
+        for host, variables, why in (("localhost", {}, "self-signed certificate"), ("127.0.0.1", trust, "no alternative certificate subject name")):
             node = self.start(QUERN_OTLP_ENDPOINT=f"https://{host}:{collector.port}", **variables)
             if "QUERN_BUILD_TLS" in node.greeting:
                 self.skipTest("this build has no TLS")
             node.say("odd")
-            wait_for(lambda node=node, why=why: "its certificate is refused: " + why in node.log())
+            wait_for(lambda node=node, why=why: re.search(f"its certificate is refused: .*{why}", node.log()))
         self.assertEqual(collector.requests, [])
 
         node = self.node(f"https://localhost:{collector.port}", **trust)

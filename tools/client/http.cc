@@ -33,6 +33,8 @@ Status Explained(const HttpFailure& failure, const Endpoint& endpoint, Duration 
       return absl::UnavailableError(unreachable);
     case kForbidden:
       return absl::PermissionDeniedError(unreachable);
+    case kBadFile:
+      return absl::InvalidArgumentError(failure.why);
     case kHandshake:
       if (failure.timed_out) return absl::UnavailableError(silent);
       return absl::UnavailableError("cannot start TLS with " + peer + ": " + failure.why +
@@ -57,15 +59,18 @@ Status Explained(const HttpFailure& failure, const Endpoint& endpoint, Duration 
       failure.timed_out ? silent : peer + " has closed the connection without an answer" + hint);
 }
 
-StatusOr<ucred> PeerOf(HttpClient& client, const Endpoint& endpoint) {
+// Returns the listener of a Unix socket, or nothing while its queue of connections is full.
+std::optional<ucred> PeerOf(int socket) {
   ucred peer = {};
   socklen_t size = sizeof(peer);
-  if (getsockopt(client.descriptor(), SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0) return peer;
-  return absl::UnavailableError("cannot tell which user listens on " + endpoint.ToString());
+  const bool is_known = getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
+                        peer.uid != static_cast<uid_t>(-1);
+  return is_known ? std::optional(peer) : std::nullopt;
 }
 
-// Returns a connected client, all of whose steps end within `timeout`.
-StatusOr<std::unique_ptr<HttpClient>> ConnectTo(const Endpoint& endpoint, Duration timeout) {
+// Sends `request` to a listener of the right user. With `listener`, it only connects and sets that.
+StatusOr<HttpResponse> Exchange(const Endpoint& endpoint, const HttpRequest& request,
+                                std::optional<pid_t>* listener) {
   HttpClient::Options options = {
       .socket_path = endpoint.socket_path,
       .host = endpoint.host,
@@ -78,39 +83,41 @@ StatusOr<std::unique_ptr<HttpClient>> ConnectTo(const Endpoint& endpoint, Durati
       .private_key_file = endpoint.private_key_file,
       .server_name = endpoint.server_name};
   if (!endpoint.token.empty()) options.headers["Authorization"] = "Bearer " + endpoint.token;
-  StatusOr<std::unique_ptr<HttpClient>> client = HttpClient::Make(std::move(options));
-  if (!client.ok()) return client;
-  const Time deadline = TimeAfter(SystemClock().Now(), timeout);
-  (*client)->EndBy(deadline);
-  if (const auto failure = (*client)->Connect(deadline)) {
-    return Explained(*failure, endpoint, timeout);
-  }
-  if (!endpoint.owner) return client;
-  const StatusOr<ucred> peer = PeerOf(**client, endpoint);
-  if (!peer.ok()) return peer.status();
-  if (peer->uid == *endpoint.owner) return client;
-  return absl::PermissionDeniedError(endpoint.ToString() + " belongs to user " +
-                                     std::to_string(peer->uid) + ", not to user " +
-                                     std::to_string(*endpoint.owner));
+  Status trusted;
+  options.trusts_listener = [&](int socket) {
+    if (!endpoint.owner && listener == nullptr) return true;
+    const std::optional<ucred> peer = PeerOf(socket);
+    if (!peer) {
+      trusted = absl::UnavailableError("cannot tell which user listens on " + endpoint.ToString());
+    } else if (endpoint.owner && peer->uid != *endpoint.owner) {
+      trusted = absl::PermissionDeniedError(endpoint.ToString() + " belongs to user " +
+                                            std::to_string(peer->uid) + ", not to user " +
+                                            std::to_string(*endpoint.owner));
+    } else if (listener != nullptr) {
+      *listener = peer->pid;
+    }
+    return trusted.ok() && listener == nullptr;
+  };
+  const StatusOr<std::unique_ptr<HttpClient>> client = HttpClient::Make(std::move(options));
+  if (!client.ok()) return client.status();
+  support::HttpAnswer answer = (*client)->Send(endpoint.prefix + request.path, request.json,
+                                               TimeAfter(SystemClock().Now(), request.timeout));
+  if (!trusted.ok()) return trusted;
+  if (answer.failure) return Explained(*answer.failure, endpoint, request.timeout);
+  return HttpResponse{answer.status, std::move(answer.body)};
 }
 
 }  // namespace
 
 StatusOr<HttpResponse> Fetch(const Endpoint& endpoint, const HttpRequest& request) {
-  const auto client = ConnectTo(endpoint, request.timeout);
-  if (!client.ok()) return client.status();
-  support::HttpAnswer answer =
-      (*client)->Send(endpoint.prefix + request.path, request.json, kNever);
-  if (answer.failure) return Explained(*answer.failure, endpoint, request.timeout);
-  return HttpResponse{answer.status, std::move(answer.body)};
+  return Exchange(endpoint, request, nullptr);
 }
 
 StatusOr<pid_t> ListenerOf(const Endpoint& endpoint) {
-  const auto client = ConnectTo(endpoint, kAnswerGrace);
-  if (!client.ok()) return client.status();
-  const StatusOr<ucred> peer = PeerOf(**client, endpoint);
-  if (!peer.ok()) return peer.status();
-  return peer->pid;
+  std::optional<pid_t> listener;
+  const Status failure = Exchange(endpoint, {.path = "/"}, &listener).status();
+  if (!listener) return failure;
+  return *listener;
 }
 
 }  // namespace quern::tools

@@ -44,7 +44,7 @@ class Fence:
 FENCES = (
     Fence("Boost.Fiber and Boost.Context", r"^boost/(fiber|context)/", ("runtime/src/",)),
     Fence("Asio and Beast", r"^boost/(asio|beast)\b",
-          ("remoting/src/asio/", "service/web/src/http/", "runtime/support/src/http_client.cc",
+          ("remoting/src/asio/", "service/web/src/http/",
            "remoting/include/quern/remoting/asio_", "tests/remoting/asio_bridge_test.cc", "tests/remoting/stream/",
            "tests/remoting/transport/")),
     Fence("zstd", r"^zstd(_errors)?\.h$", ("samples/", "remoting/src/compression/")),
@@ -61,13 +61,13 @@ FENCES = (
           ("cluster/providers/nats/", "remoting/gossip/providers/nats/", "cluster/channel/providers/nats/", "runtime/support/src/nats/",
            "runtime/support/include/quern/support/nats_connect.h")),
     Fence("toml++", r"^toml\+\+/", ("service/node/src/options/toml_reader.cc",)),
-    Fence("libcurl", r"^curl/", ("runtime/providers/curl/",)),
+    Fence("libcurl", r"^curl/", ("runtime/providers/curl/", "runtime/support/include/quern/support/curl_handle.h")),
     Fence("libpq", r"^libpq-fe\.h$", ("runtime/providers/postgres/",)),
     Fence("SQLite", r"^sqlite3\.h$", ("runtime/providers/sqlite/",)),
 )
 
 # A program that links only quern::runtime needs neither OpenSSL nor protobuf, so the runtime uses only the target quern::support.
-RUNTIME_FENCE = r"^openssl/|^google/protobuf/|\.pb\.h$|^quern/support/(?!(?:alarm|backoff|cause|fd|futex|ip_address|lifetime|little_endian|private_files|scoped_executor|steady_cond_var|url|whole_number)\.h$)"
+RUNTIME_FENCE = r"^openssl/|^google/protobuf/|\.pb\.h$|^quern/support/(?!(?:alarm|backoff|cause|curl_handle|fd|futex|ip_address|lifetime|little_endian|private_files|scoped_executor|steady_cond_var|url|whole_number)\.h$)"
 
 # Types that no public header shows.
 PUBLIC_FENCE = r"^boost/|^zstd|^nats/|^nats\.h$|^sqlite3\.h$|^openssl/|^google/protobuf/|\.pb\.h$"
@@ -305,7 +305,6 @@ EXCEPTIONS = (
     Exception_("spread class", "service/node/src/state_store/without_postgres.cc", "it is built instead of postgres.cc"),
     Exception_("spread class", "remoting/gossip/src/seal/without_openssl.cc", "it is built instead of crypto.cc"),
     Exception_("thread", "service/admin/src/otlp/", "the exporter's thread"),
-    Exception_("detach", "runtime/support/src/http_client.cc", "getaddrinfo() cannot be interrupted, and a stop must not wait for it"),
     Exception_("thread", "remoting/gossip/providers/nats/", "blocking calls of the client"),
     Exception_("random", "tests/remoting/asio_test.cc", "a forked process has a copy of SystemRandom's state"),
     Exception_("environment", "tools/backup/backup_file.cc", "the user's folder for temporary files"),
@@ -313,7 +312,6 @@ EXCEPTIONS = (
     Exception_("environment", "tools/client/node_choice.cc", "the variables that name a node's admin port"),
     Exception_("environment", "tools/dev/dev.cc", "QUERN_CLUSTER names the cluster, as for the other commands"),
     Exception_("environment", "tools/output/terminal.cc", "TERM and NO_COLOR"),
-    Exception_("thread", "runtime/support/src/http_client.cc", "lookups that block"),
     Exception_("clock", "tests/cluster/thread_executor.h", "timers of tests that run against real processes"),
     Exception_("clock", "runtime/support/src/watched_process.cc", "the benchmarks of other libraries compile it without the runtime"),
     Exception_("thread_local", "tools/command_line.cc", "a scope in which no fiber suspends"),

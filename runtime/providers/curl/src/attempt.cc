@@ -27,7 +27,8 @@ Attempt::Attempt(std::shared_ptr<Transfer> transfer, const FetchOptions& options
     : transfer_(std::move(transfer)),
       connections_(connections),
       on_early_response_(std::move(on_early_response)),
-      handle_(transfer_->request().url, options, connections.PoolOf(transfer_->origin().url)) {
+      handle_(transfer_->request().url, options.proxy,
+              connections.PoolOf(transfer_->origin().url)) {
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(transfer_->TimeLeft());
   handle_.Set(CURLOPT_TIMEOUT_MS, std::clamp<long>(left.count(), 1, INT32_MAX));
   handle_.Set(CURLOPT_TCP_KEEPALIVE, 1L);

@@ -14,7 +14,8 @@
 #include <vector>
 
 #include "connections.h"
-#include "easy_handle.h"
+#include "quern/fetch.h"
+#include "quern/support/curl_handle.h"
 #include "stream_trace.h"
 #include "transfer.h"
 
@@ -85,7 +86,7 @@ class Attempt {
   size_t header_bytes_ = 0;
   size_t uploaded_ = 0;  // at the last check
   Status too_large_;
-  EasyHandle handle_;  // the last member, because its end may call back
+  support::CurlHandle handle_;  // the last member, because its end may call back
 };
 
 }  // namespace quern::fetch

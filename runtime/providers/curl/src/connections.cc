@@ -75,13 +75,13 @@ int Connections::OnClose(void* self, curl_socket_t socket) {
   return close(socket);
 }
 
-Pool Connections::PoolOf(const std::string& origin) const {
+support::CurlPool Connections::PoolOf(const std::string& origin) const {
   const auto detour = detours_.find(origin);
   return detour == detours_.end() ? nullptr : detour->second.pool;
 }
 
 Connections::Shared Connections::Add(const std::string& ends, int local_port,
-                                     std::span<const int> sockets, const Pool& pool) {
+                                     std::span<const int> sockets, const support::CurlPool& pool) {
   for (const int socket : std::views::reverse(sockets)) {
     if (local_port <= 0 || LocalPortOf(socket) != local_port) continue;
     const auto connection = std::make_shared<PooledConnection>(
@@ -118,7 +118,8 @@ void Connections::Retire(const Shared& connection) {
   if (std::exchange(connection->is_retired, true) || connection->socket < 0) return;
   if (connection->users == 0) return ShutDown(*connection);
   Detour& detour = detours_[connection->origin];
-  if (detour.pool == nullptr || detour.pool.get() == connection->pool) detour.pool = NewPool();
+  if (detour.pool == nullptr || detour.pool.get() == connection->pool)
+    detour.pool = support::NewCurlPool();
   detour.retired.push_back(connection);
 }
 

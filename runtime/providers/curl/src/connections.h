@@ -19,8 +19,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "easy_handle.h"
 #include "quern/runtime/clock.h"
+#include "quern/support/curl_handle.h"
 #include "stream_trace.h"
 
 namespace quern::fetch {
@@ -56,11 +56,11 @@ class Connections {
   // Implements CURLOPT_CLOSESOCKETFUNCTION.
   static int OnClose(void* self, curl_socket_t socket);
 
-  Pool PoolOf(const std::string& origin) const;
+  support::CurlPool PoolOf(const std::string& origin) const;
 
   // Notes a new connection, which has one of these sockets. Returns null unless that is one of TCP.
   Shared Add(const std::string& ends, int local_port, std::span<const int> sockets,
-             const Pool& pool);
+             const support::CurlPool& pool);
   // Returns null unless Add() has noted it.
   Shared Find(const std::string& ends) const;
 
@@ -75,7 +75,7 @@ class Connections {
 
  private:
   struct Detour {
-    Pool pool;
+    support::CurlPool pool;
     std::vector<Shared> retired;
   };
 

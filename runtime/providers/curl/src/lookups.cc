@@ -72,8 +72,8 @@ void Lookups::BeginQueued() {
 void Lookups::Begin(std::string origin) {
   Lookup& lookup = lookups_.at(origin);
   if (lookup.queue != nullptr) std::exchange(lookup.queue, nullptr)->erase(lookup.place);
-  lookup.handle = std::make_unique<EasyHandle>(origin, options_, pool_);
-  EasyHandle& handle = *lookup.handle;
+  lookup.handle = std::make_unique<support::CurlHandle>(origin, options_.proxy, pool_);
+  support::CurlHandle& handle = *lookup.handle;
   handle.Set(CURLOPT_OPENSOCKETFUNCTION, &OpenNoSocket);
   handle.Set(CURLOPT_FRESH_CONNECT, 1L);
   handle.Set(CURLOPT_CONNECTTIMEOUT_MS, long{INT32_MAX});  // it counts until its thread ends

@@ -20,7 +20,8 @@
 #include <unordered_set>
 #include <vector>
 
-#include "easy_handle.h"
+#include "quern/fetch.h"
+#include "quern/support/curl_handle.h"
 #include "transfer.h"
 
 namespace quern::fetch {
@@ -45,7 +46,7 @@ class Lookups {
   struct Lookup {
     std::string host;
     std::unordered_set<std::shared_ptr<Transfer>> transfers;
-    std::unique_ptr<EasyHandle> handle;
+    std::unique_ptr<support::CurlHandle> handle;
     Queue* queue = nullptr;  // null once it has begun
     Queue::iterator place;
   };
@@ -56,7 +57,8 @@ class Lookups {
 
   CURLM* const multi_;
   const FetchOptions& options_;
-  const Pool pool_ = NewPool();  // no transfer waits for the connections that lookups pretend
+  const support::CurlPool pool_ =
+      support::NewCurlPool();  // no transfer waits for the connections that lookups pretend
   std::unordered_map<std::string, Lookup> lookups_;  // by origin
   std::unordered_map<CURL*, std::string> running_;
   Queue of_new_hosts_;

@@ -53,6 +53,7 @@ const char* Describe(support::HttpFailure::Kind kind) {
     case kConnect:
     case kForbidden:
       return "cannot connect";
+    case kBadFile:
     case kHandshake:
       return "the handshake of TLS has failed";
     case kUntrusted:

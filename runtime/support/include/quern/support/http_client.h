@@ -1,5 +1,5 @@
 // HttpClient sends requests of HTTP/1.1 to one server, over a connection that it keeps. Every step has
-// a deadline, also the lookup of the name. Its source hides Asio and Beast, which are slow to compile.
+// a deadline, also the lookup of the name. It uses libcurl, and never a proxy.
 //
 //   auto client = HttpClient::Make({.host = "localhost", .port = 80, .headers = {{"Host", "shop"}}});
 //   const HttpAnswer answer = (*client)->Send("/ready", std::nullopt, deadline);
@@ -10,6 +10,7 @@
 #ifndef QUERN_SUPPORT_HTTP_CLIENT_H_
 #define QUERN_SUPPORT_HTTP_CLIENT_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -17,6 +18,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
@@ -28,7 +30,8 @@ struct HttpFailure {
   enum class Kind {
     kLookup,
     kConnect,
-    kForbidden,  // this user may not connect to the socket
+    kForbidden,  // this user may not connect to the socket, or does not trust its listener
+    kBadFile,    // a key or a certificate
     kHandshake,
     kUntrusted,  // the server's certificate
     kMisnamed,   // the certificate is for another host
@@ -64,34 +67,42 @@ class HttpClient {
     std::string certificate_file = {};
     std::string private_key_file = {};  // if it has a password, OpenSSL asks on the terminal
     std::string server_name = {};       // that the server's certificate must have; empty: `host`
+    // Gets the socket of each new connection. If it returns false, nothing is sent.
+    std::function<bool(int)> trusts_listener = {};
   };
 
   // Reads the files, and does not connect yet.
   //   INVALID_ARGUMENT     A file cannot be used.
   //   FAILED_PRECONDITION  OpenSSL cannot work.
-  //   UNIMPLEMENTED        This build has no TLS.
   //   RESOURCE_EXHAUSTED   There is no file descriptor.
   static StatusOr<std::unique_ptr<HttpClient>> Make(Options options);
-  virtual ~HttpClient() = default;
-
-  // Opens a new connection. Send() does so itself if there is none.
-  virtual std::optional<HttpFailure> Connect(Time deadline) = 0;
-
-  // Returns the socket of the connection, or -1.
-  virtual int descriptor() = 0;
+  ~HttpClient();
+  HttpClient(const HttpClient&) = delete;
+  HttpClient& operator=(const HttpClient&) = delete;
 
   // Posts `json`, or gets `target` without it. A request that finds the connection of an earlier one
   // closed is sent once more; the first request of a connection never is.
-  virtual HttpAnswer Send(const std::string& target, std::optional<std::string> json,
-                          Time deadline) = 0;
+  HttpAnswer Send(const std::string& target, const std::optional<std::string>& json, Time deadline);
 
   // Returns after `duration`, or when `over` returns true. That is called at first and after each
   // Wake().
-  virtual void Pause(Duration duration, const std::function<bool()>& over) = 0;
-  virtual void Wake() = 0;
+  void Pause(Duration duration, const std::function<bool()>& over);
+  void Wake();
 
   // Makes the present call and all later ones end by then. It includes Wake().
-  virtual void EndBy(Time deadline) = 0;
+  void EndBy(Time deadline);
+
+ private:
+  class Exchange;
+
+  HttpClient(Options options, void* multi) : options_(std::move(options)), multi_(multi) {}
+
+  // Waits for sockets and for Wake() until `done` returns true or the time is over.
+  void RunUntil(Time deadline, const std::function<bool()>& done);
+
+  const Options options_;
+  void* const multi_;  // libcurl's CURLM, which keeps the connection
+  std::atomic<Time> end_{kNever};
 };
 
 }  // namespace quern::support
