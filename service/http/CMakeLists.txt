@@ -31,7 +31,7 @@ quern_cc_library(
     src/service/topic_streams.cc
     ${CMAKE_CURRENT_BINARY_DIR}/live_script.cc
   DEPS quern::runtime quern::channel_system quern::json quern::http_server
-  PRIVATE_DEPS quern::remoting quern::support absl::str_format absl::strings absl::synchronization absl::time protobuf::libprotobuf
+  PRIVATE_DEPS quern::remoting quern::support absl::str_format absl::strings absl::synchronization absl::time Boost::headers protobuf::libprotobuf
                Threads::Threads)
 quern_include_sources(quern_http service/web)
 quern_unit(quern_http describe COLD src/service/exposed_api src/service/history_streams src/service/http_port src/service/json_schemas src/service/openapi)

@@ -135,7 +135,7 @@ class CallsTest(NodeTest):
         self.assertError(node.call("counter/a/Crash", Prefer="respond-async"), 400, "requires an idempotency key")
         paths = json.loads(node.fetch("/openapi.json")[1])["paths"]
         headers = [paths["/v1/counter/{key}/" + name]["post"]["parameters"][1] for name in ("Crash", "Add")]
-        self.assertEqual([header.get("required") for header in headers], [True, None])
+        self.assertEqual([header.get("required") for header in headers], [True, False])
 
     def test_topics_reach_the_streams_that_name_them(self):
         node = self.start().serving()

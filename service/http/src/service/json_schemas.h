@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "json/boost_json.h"
 #include "json/plain_json.h"
 
 namespace google::protobuf {
@@ -25,31 +26,31 @@ class JsonSchemas {
 
   // Return the schema of a type. A struct is a reference to a component. That of a reply has the suffix "Reply"
   // if a request has taken its name.
-  std::string OfRequest(const PlainJson& type);
-  std::string OfReply(const PlainJson& type);
-  std::string Of(const internal::JsonShape& shape);
+  JsonObject OfRequest(const PlainJson& type);
+  JsonObject OfReply(const PlainJson& type);
+  JsonObject Of(const internal::JsonShape& shape);
 
   // Returns the schema of an object without some of its fields. Only a closed one forbids further fields.
-  std::string ObjectOf(const internal::JsonShape& shape, const std::vector<size_t>& left_out = {},
-                       bool is_closed = true);
+  JsonObject ObjectOf(const internal::JsonShape& shape, const std::vector<size_t>& left_out = {},
+                      bool is_closed = true);
 
   // Returns the components by their names, of which "Error" is one.
-  const std::map<std::string, std::string>& components() const { return components_; }
+  const std::map<std::string, JsonObject>& components() const { return components_; }
 
  private:
-  std::string OfWritten(const internal::JsonShape& shape);
-  std::string WrittenObjectOf(const internal::JsonShape& shape);
-  std::string Of(const google::protobuf::Descriptor& message);
-  std::string Of(const google::protobuf::FieldDescriptor& field);
+  JsonObject OfWritten(const internal::JsonShape& shape);
+  JsonObject WrittenObjectOf(const internal::JsonShape& shape);
+  JsonObject Of(const google::protobuf::Descriptor& message);
+  JsonObject Of(const google::protobuf::FieldDescriptor& field);
   // Calls `describe` at the first use of `type`, which may contain itself.
-  std::string Reference(const void* type, std::string name,
-                        const std::function<std::string()>& describe);
+  JsonObject Reference(const void* type, std::string name,
+                       const std::function<JsonObject()>& describe);
 
-  static std::string ErrorSchema();
+  static JsonObject ErrorSchema();
 
   const bool is_exact_;
   std::map<const void*, std::string> names_;
-  std::map<std::string, std::string> components_ = {{"Error", ErrorSchema()}};
+  std::map<std::string, JsonObject> components_ = {{"Error", ErrorSchema()}};
 };
 
 }  // namespace quern::admin

@@ -10,8 +10,7 @@
 #include "quern/admin/http_limits.h"
 #include "quern/runtime/utf8_text.h"
 
-// Another name for its namespace lets a program compile or link Boost.JSON itself.
-#define json quern_json
+#define json quern_json  // as in boost_json.h
 #include <boost/json/src.hpp>
 #undef json
 
