@@ -234,7 +234,6 @@ quern_cc_library(
     src/node/retirement.cc
     src/node/run_and_wait.cc
     src/node/running_members.cc
-    src/node/upgrade_step.cc
     src/process/exit_lock.cc
     src/process/exit_proof.cc
     src/process/load_meter.cc

@@ -352,7 +352,6 @@ quern_cc_library(
     src/grain/store_run.cc
     src/grain/store_turn.cc
     src/grain/store_window.cc
-    src/grain/store_upgrade.cc
     src/grain/tenure.cc
     src/grain/trial.cc
     src/grain/wake_state.cc

@@ -28,7 +28,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def measure(arguments: argparse.Namespace, results: Results) -> None:
     build, server = arguments.build.resolve(), real_nodes.nats_server()
     # The nodes would refuse a variable that they do not know.
-    old_faults, old_target_node, current = (os.environ.pop(f"QUERN_{name}", "") for name in ("OLD_NODE", "OLD_TARGET_NODE", "CURRENT_NATS_SERVER"))
-    programs = Programs(build / "tests/integration/quern_faults", old_faults, build / "bench/cluster/quern_target_node", server,
-                        current or server, old_target_node, results.divide)
+    current = os.environ.pop("QUERN_CURRENT_NATS_SERVER", "")
+    programs = Programs(build / "tests/integration/quern_faults", build / "bench/cluster/quern_target_node", server,
+                        current or server, results.divide)
     results.tables = [Table("Targets of a cluster", real_nodes.describe(server), real_nodes.measure(MEASUREMENTS, arguments.names, programs))]

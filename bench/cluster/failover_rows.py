@@ -42,18 +42,17 @@ def kill(caller: Process, victim: Process) -> float:
 
 
 class LocalCluster:
-    """Three nodes of one version on this machine."""
+    """Three nodes on this machine."""
 
-    def __init__(self, stage: Stage, program: str) -> None:
+    def __init__(self, stage: Stage) -> None:
         self._stage = stage
-        self._program = program
         self._broker = stage.broker()
         self._broker.start()
         self._nodes = [self._start("node", name) for name in ("n1", "n2")]
         self._caller = self._start("client", "client", *CALLER)
 
     def _start(self, role: str, name: str, *options: str) -> Process:
-        process = self._stage.role(role, name, f"url={self._broker.url()}", *options, program=self._program)
+        process = self._stage.role(role, name, f"url={self._broker.url()}", *options)
         process.wait_for("joined", PATIENCE, STARTS)
         return process
 
@@ -66,10 +65,9 @@ class LocalCluster:
 
 def kill_on_one_machine(programs: Programs) -> list[Row]:
     measure = "`kill -9` on one machine, until a call is answered"
-    with programs.stage() as stage, programs.stage() as old_stage:
-        clusters = [LocalCluster(stage, ""), *([LocalCluster(old_stage, programs.old_faults)] if programs.old_faults else [])]
-        turns = [[1000 * cluster.kill_and_replace() for cluster in clusters] for _ in range(KILLS_ON_ONE_MACHINE // programs.divide)]
-    return [Row(measure, "ms", of(turn[0] for turn in turns), at_most(1), "Quern's first version", of(time for turn in turns for time in turn[1:]))]
+    with programs.stage() as stage:
+        cluster = LocalCluster(stage)
+        return [Row(measure, "ms", of(1000 * cluster.kill_and_replace() for _ in range(KILLS_ON_ONE_MACHINE // programs.divide)))]
 
 
 def kill_between_machines(programs: Programs) -> list[Row]:

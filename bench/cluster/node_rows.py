@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import collections
-import dataclasses
 import http.client
 import json
 import os
-import pathlib
 import time
 
 from processes import Failure, Process, free_port
@@ -15,7 +13,7 @@ from stage import STARTS, Stage
 from stages import PATIENCE, Programs
 
 import instructions
-from row import Row, at_least, at_most, of
+from row import Row, at_most, of
 
 RUNS = 5
 EAGER_GRAINS = 10_000
@@ -131,10 +129,7 @@ def activate(programs: Programs, count: int) -> tuple[float, int]:
 
 
 def activations(programs: Programs) -> list[Row]:
-    old = [dataclasses.replace(programs, target_node=pathlib.Path(programs.old_target_node))] if programs.old_target_node else []
-    turns = [[activate(build, 1) for build in (programs, *old)] for _ in range(RUNS)]
-    alone, three = [turn[0] for turn in turns], [activate(programs, 3) for _ in range(RUNS)]
-    return [Row("activations of one node", "grains/s", of(rate for rate, _ in alone), at_least(3), "Quern at commit ffa97f91",
-                of(rate for turn in turns for rate, _ in turn[1:])),
+    alone, three = ([activate(programs, nodes) for _ in range(RUNS)] for nodes in (1, 3))
+    return [Row("activations of one node", "grains/s", of(rate for rate, _ in alone)),
             Row("activations of three nodes together, which share the cores", "grains/s", of(rate for rate, _ in three)),
             Row(f"control-plane writes for {2 * RUNS * NEW_GRAINS:,} activations", "", of([sum(writes for _, writes in alone + three)]), at_most(0))]

@@ -17,11 +17,9 @@ PATIENCE = 60.0
 @dataclasses.dataclass(frozen=True)
 class Programs:
     faults: pathlib.Path  # the nodes and the client of tests/integration
-    old_faults: str  # the same, built with the first version of Quern; may be empty
     target_node: pathlib.Path
     nats_server: str
     current_nats_server: str  # for replicas, which need version 2.12
-    old_target_node: str = ""  # built with ffa97f91; may be empty
     divide: int = 1  # of the numbers of repetitions that are far above five
 
     @contextlib.contextmanager

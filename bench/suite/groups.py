@@ -45,7 +45,7 @@ GROUPS = {group.name: group for group in (
     Group("members-instructions", "Instructions between two members", "suite/members_instructions.py", "bench/RESULTS.md", "test",
           "quern_remote_workloads"),
     Group("cluster", "A cluster", "cluster/cluster_rows.py", "bench/cluster/RESULTS.md", "test",
-          "quern_faults quern_target_node quern_lock_bench", "current_nats_server old_nodes"),
+          "quern_faults quern_target_node quern_lock_bench", "current_nats_server"),
     Group("datacenters", "Between datacenters", "datacenter/datacenter_rows.py", "bench/RESULTS.md", "bench",
           "quern_tool quern_datacenter_bench_node", "current_nats_server"),
     Group("saves-peers", "Saves on other runtimes", "saves/peers/measure_peers.py", "bench/saves/RESULTS.md", "test", ""),

@@ -200,18 +200,6 @@ TEST_F(HomeRowsTest, AStoreThatCannotReadRowsGrantsNoneAndRefusesToCopyThem) {
   EXPECT_THAT(Found(1), HasSubstr("its store cannot read"));
 }
 
-TEST_F(HomeRowsTest, AnUpgradeTriesBothStoresAndNamesTheOneThatFails) {
-  own_.is_older = global_.is_older = true;
-  own_.upgrade_failure = down_;
-  EXPECT_EQ(Found(1), "");
-
-  const auto upgraded = world_.Await<Status>([&](auto done) { rows().BeginRows(1s, done); });
-
-  EXPECT_EQ(upgraded, absl::UnavailableError("the store of the datacenter: down"));
-  EXPECT_TRUE(rows().has_older_format());
-  EXPECT_EQ(Found(1), "|");
-}
-
 TEST_F(HomeRowsTest, ACopyIntoTheGlobalStoreHasRowsAndWakeUps) {
   Fill(0);
   GlobalStateCatalog catalog(global_);

@@ -155,7 +155,7 @@ TEST(PostgresHistoryTest, AProcessThatWritesNoJsonRemovesThatOfAnother) {
   EXPECT_EQ(database.Sql("SELECT count(*) FROM grain_json"), "0");
 }
 
-TEST(PostgresHistoryTest, AnOlderSchemaOpensAndGetsTheTablesIfTheUserMayCreateThem) {
+TEST(PostgresHistoryTest, AnOlderSchemaGetsTheTablesFromAUserThatMayCreateThem) {
   postgres::Server server;
   server.CreateOlderSchema(postgres::StateTablesScript());
   ASSERT_EQ(server.Sql("SET search_path = quern; CREATE USER app PASSWORD 'pw'; GRANT USAGE ON "
@@ -163,16 +163,14 @@ TEST(PostgresHistoryTest, AnOlderSchemaOpensAndGetsTheTablesIfTheUserMayCreateTh
                        "GRANT ALL ON store, grain_state TO app"),
             "");
   const auto open = [&] {
-    return PostgresStateStore::Open({.url = "postgres://app:pw@" + server.address() + "/postgres"})
-        .value();
+    return PostgresStateStore::Open({.url = "postgres://app:pw@" + server.address() + "/postgres"});
   };
 
-  const auto limited = open();
+  EXPECT_THAT(open(), StatusIs(Code::kPermissionDenied, HasSubstr("GRANT CREATE")));
+  EXPECT_THAT(server.Open()->history()->Admits({}), IsOk());
+  const auto limited = open().value();
   EXPECT_THAT(postgres::Save(*limited, postgres::Claim(*limited, "a").claim, "plain"), IsOk());
   EXPECT_THAT(limited->history()->Admits({}),
-              StatusIs(Code::kFailedPrecondition, HasSubstr("GRANT CREATE")));
-  EXPECT_THAT(server.Open()->history()->Admits({}), IsOk());
-  EXPECT_THAT(open()->history()->Admits({}),
               StatusIs(Code::kFailedPrecondition, HasSubstr("GRANT SELECT")));
 }
 

@@ -312,7 +312,6 @@ TEST(AmendmentsTest, ADeletionInOlderTablesTouchesOnlyItsOwnEventsAndLeavesAGap)
   EXPECT_EQ(server.Sql("SELECT count(*) || '/' || count(position) FROM quern.grain_event"),
             "101/0");
   EXPECT_EQ(server.Sql("SELECT last FROM quern.event_feed"), "2");
-  EXPECT_EQ(server.Sql("SELECT format FROM quern.store"), "1");
 }
 
 TEST(AmendmentsTest, EachConnectionRaisesASequenceThatACopyHasLeftBehind) {

@@ -24,9 +24,9 @@ PAYMENTS_MAX = 8000  # per customer, so that the replies of its account fit into
 PAUSE = 0.05  # after each payment, because the old node is built without optimisation
 
 
-def old_bank(variable: str = "QUERN_OLD_BANK") -> str:
-    if not (program := os.environ.get(variable)):
-        raise Failure("the old bank is built", [f"./dev faults builds it, and sets {variable}"])
+def old_bank() -> str:
+    if not (program := os.environ.get("QUERN_OLD_BANK")):
+        raise Failure("the old bank is built", ["./dev faults builds it, and sets QUERN_OLD_BANK"])
     return program
 
 
@@ -38,7 +38,7 @@ def new_bank(stage: Stage) -> str:
 
 
 def launch(stage: Stage, name: str, program: str, *variables: str) -> Process:
-    return stage.start(name, ["env", "-u", "QUERN_OLD_BANK", "-u", "QUERN_RELEASED_BANK", *variables, program, f"--node={name}", "--workers=1",
+    return stage.start(name, ["env", "-u", "QUERN_OLD_BANK", *variables, program, f"--node={name}", "--workers=1",
                               "--http-listen=127.0.0.1:0", "--http-timeout=1min", "--no-admin-local-socket"])
 
 

@@ -18,20 +18,14 @@ StatusOr<std::unique_ptr<cluster::ControlPlane>> ConnectTo(const Options& given,
   if (url.starts_with("etcd:")) {
     cluster::EtcdControlPlaneOptions etcd{
         .url = url, .cluster = name, .lease_ttl = lease, .logger = logger};
-#ifndef QUERN_FAULTS_OLD_NODE
     etcd.security.allow_clear_text = true;
-#endif
     return cluster::EtcdControlPlane::Connect(etcd);
   }
 #endif
   cluster::NatsControlPlaneOptions options{
       .url = url, .cluster = name, .lease_ttl = lease, .logger = logger};
-#ifndef QUERN_FAULTS_FIRST_VERSION
   options.bucket = given.Text("bucket");
-#endif
-#ifndef QUERN_FAULTS_OLD_NODE
   options.security.allow_clear_text = true;  // the namespaces reach nothing but each other
-#endif
   return cluster::NatsControlPlane::Connect(options);
 }
 
@@ -45,11 +39,9 @@ StatusOr<std::unique_ptr<Member>> Member::Connect(const Options& options) {
   member->listen_ = options.Text("listen");
   member->exit_locks_ = options.Text("exit_locks");
   member->lease_ = cluster::LeaseTimes().DividedBy(options.Number("divide", 1));
-#ifndef QUERN_FAULTS_OLD_NODE
   if (const int64_t leases = options.Number("outage_leases", 0); leases != 0) {
     member->lease_.outage_max = member->lease_.length * leases;
   }
-#endif
   member->logger_ = StderrLogger(member->id_, LogLevel::kWarn, LogFormat::kText, SystemClock());
   for (auto* plane : {&member->records_, &member->leases_, &member->states_}) {
     auto connected =
@@ -79,15 +71,11 @@ Status Member::Join(std::function<void(const Status& why)> on_evicted) {
   options.cluster_id = cluster_;
   options.node_id = id_;
   if (!role_.empty()) options.roles = {role_};
-#ifndef QUERN_FAULTS_FIRST_VERSION
   if (!listen_.empty()) {
     options.listen_address = listen_;
     options.security.insecure = true;  // the namespaces reach nothing but each other
   }
-#endif
-#ifndef QUERN_FAULTS_OLD_NODE
   options.exit_lock_folder = exit_locks_;
-#endif
   options.records = records_.get();
   options.leases = leases_.get();
   options.lease = lease_;

@@ -1,26 +1,15 @@
-"""A service of an earlier commit is upgraded, rolled back and upgraded again."""
+"""A service of the last release is upgraded, rolled back and upgraded again."""
 
 from __future__ import annotations
 
-from bank_cluster import NAMES, BankCluster, await_value, launch, new_bank, old_bank, port_of, sql, stop
+from bank_cluster import NAMES, BankCluster, await_value, launch, new_bank, old_bank, port_of, stop
 from cases import case
 from postgres_cases import postgres_pair
-from stage import START, Stage, expect
-
-
-def expect_refusal(stage: Stage, *variables: str) -> None:
-    said = launch(stage, "late", old_bank(), *variables).wait_for(("cannot start", "serving at"), START, "a start ends")
-    expect("0d90d340 refuses a store after the step", "FAILED_PRECONDITION" in said and "newer" in said, said)
-    stage.say(f"0d90d340 {said}")
-
-
-def expect_rows(database: str) -> None:
-    rows = sql(database, "SELECT count(*) FROM grain_row")
-    expect("records have rows after the step", rows != ["0"], rows)
+from stage import Stage, expect
 
 
 def upgrade(stage: Stage, database: str) -> None:
-    old, new = old_bank("QUERN_RELEASED_BANK"), new_bank(stage)
+    old, new = old_bank(), new_bank(stage)
     broker = stage.broker()
     broker.start()
     cluster = BankCluster(stage, broker.url(), database)
@@ -52,11 +41,11 @@ def rolling_upgrade_from_f4bfc071_on_nats(stage: Stage) -> None:
     upgrade(stage, "")
 
 
-def upgrade_alone(stage: Stage, database: str, variable: str) -> None:
+def upgrade_alone(stage: Stage, variable: str) -> None:
     old, new = old_bank(), new_bank(stage)
     stamps: dict[str, int] = {}
-    for starts, (program, level) in enumerate(((old, 0), (new, 0), (old, 0), (new, 4), (old, 4), (new, 5), (new, 0)), 1):
-        node = launch(stage, "alone", program, variable, f"QUERN_FINAL_LEVEL={level}")
+    for starts, program in enumerate((old, new, old, new), 1):
+        node = launch(stage, "alone", program, variable)
         port = port_of(node)
         for number in range(starts, 0, -1):
             reply = port.ask("account/a", "Pay", f"pay-{number}", till="a", cents=1)
@@ -66,13 +55,11 @@ def upgrade_alone(stage: Stage, database: str, variable: str) -> None:
         port.ask("till/a", "Stamp", marks=stamps)
         await_value(lambda port=port: port.totals("till/a"), (starts, starts))
         stop(node)
-    expect_rows(database)
-    expect_refusal(stage, variable)
 
 
 @case(quick=False)
-def single_node_upgrade_from_0d90d340(stage: Stage) -> None:
-    """Both versions take turns on SQLite and on PostgreSQL, without a control plane. Only the final level 5 locks the old one out."""
-    upgrade_alone(stage, f"{stage.folder}/data/state.db", f"QUERN_DATA={stage.folder}/data")
+def single_node_upgrade_from_f4bfc071(stage: Stage) -> None:
+    """Both versions take turns on SQLite and on PostgreSQL, without a control plane."""
+    upgrade_alone(stage, f"QUERN_DATA={stage.folder}/data")
     with postgres_pair(stage) as (_, url):
-        upgrade_alone(stage, url, f"QUERN_STATE_STORE={url}")
+        upgrade_alone(stage, f"QUERN_STATE_STORE={url}")

@@ -1,4 +1,4 @@
-// A schema of an older version, before and after BeginRows(). That version opens only format 1.
+// The opening of a schema from before rows. The version that has made it opens only format 1.
 
 #include "history_schema.h"
 #include "quern/runtime/internal/state_row.h"
@@ -20,13 +20,25 @@ class PostgresMigrationsTest : public ::testing::Test {
         "");
   }
 
-  std::unique_ptr<PostgresStateStore> OpenAsApp(const std::string& cluster = "default") {
-    const std::string url = "postgres://app:pw@" + server_.address() + "/postgres";
-    return PostgresStateStore::Open({.url = url, .cluster = cluster}).value();
+  StatusOr<std::unique_ptr<PostgresStateStore>> OpenAsApp(PostgresStateStoreOptions options = {
+                                                              .url = ""}) {
+    options.url = "postgres://app:pw@" + server_.address() + "/postgres";
+    return PostgresStateStore::Open(options);
   }
-  static Status Step(StateStore& store) {
-    return internal::AwaitCallback<Status>(
-        [&](auto done) { store.row_store()->BeginRows(kPatience, done); });
+  // Saves a state as that version has.
+  void SaveAsOlderVersion(const std::string& cluster) {
+    EXPECT_EQ(server_.Sql("INSERT INTO quern.grain_state VALUES ('" + cluster +
+                          "', 'k', 'a', 1, 0, 0, decode(repeat('00', 32), 'hex'), '', 'old')"),
+              "");
+  }
+  static std::string Listed(PostgresStateStore& store) {
+    std::string listed;
+    const auto list = [&](const StoredState& state) {
+      listed += state.snapshot.data;
+      return absl::OkStatus();
+    };
+    EXPECT_THAT(store.ForEach("", kPatience, list), IsOk());
+    return listed;
   }
   std::string Format() { return server_.Sql("SELECT format FROM quern.store"); }
 
@@ -34,104 +46,86 @@ class PostgresMigrationsTest : public ::testing::Test {
   const RowWrite rows_{.changes = {{"p", "a", "1"}}};
 };
 
-TEST_F(PostgresMigrationsTest, ANewSchemaHasRowsAndAnotherFormat) {
-  EXPECT_FALSE(server_.Open("?schema=new")->row_store()->has_older_format());
+TEST_F(PostgresMigrationsTest, ANewSchemaHasTheLatestFormat) {
+  server_.Open("?schema=new");
+
   EXPECT_EQ(server_.Sql("SELECT format FROM new.store"), "2");
 }
 
-TEST_F(PostgresMigrationsTest, AnOlderSchemaWorksAsItIsAndRefusesRows) {
+TEST_F(PostgresMigrationsTest, OtherRolesGetRowsWithTheRightsThatTheyHad) {
+  SaveAsOlderVersion("default");
+
   server_.Open();
-  const auto store = OpenAsApp();
-  const RowOwner owner(*store, {"k", "a"});
 
-  EXPECT_FALSE(owner.claimed.keeps_rows);
-  EXPECT_THAT(owner.TrySave({.data = "", .marks = {}, .rows = rows_}),
-              StatusIs(Code::kFailedPrecondition));
-  EXPECT_THAT(owner.TrySave({.data = "", .marks = {}, .json = "1", .events = {{.number = 1}}}),
-              IsOk());
-  EXPECT_EQ(owner.WakeUps() + server_.Sql("SELECT to_regclass('quern.grain_row')"), "");
-  EXPECT_EQ(Format(), "1");
-
-  const auto plain = OpenAsApp();
-  EXPECT_EQ(server_.Sql("SELECT count(*) FROM quern.grain_json, quern.grain_event"), "1");
-  EXPECT_THAT(Save(*plain, Claim(*plain, "a").claim, "plain"), IsOk());
-  EXPECT_EQ(server_.Sql("SELECT count(*) FROM quern.grain_json"), "0");
+  const auto store = OpenAsApp().value();
+  RowOwner owner(*store, {"k", "a"});
+  EXPECT_EQ(owner.claimed.snapshot.data, "old");
+  owner.Save(rows_, WallTime(1ms));
+  EXPECT_EQ(owner.Text() + owner.WakeUps() + Format(), "a=1 k/a@1 2");
 }
 
-TEST_F(PostgresMigrationsTest, RunningProcessesFollowTheStepOfAnotherRole) {
-  const auto saver = OpenAsApp();
-  const auto claimer = OpenAsApp();
-  const auto waker = OpenAsApp();
-  const auto eraser = OpenAsApp();
-  RowOwner early(*saver, {"k", "a"});
-  const RowOwner idle(*waker, {"k", "b"});
+TEST_F(PostgresMigrationsTest, AReaderListsAnOlderSchemaWithoutAChange) {
+  SaveAsOlderVersion("default");
 
-  ASSERT_THAT(Step(*server_.Open()), IsOk());
+  const auto store = OpenAsApp({.url = "", .creates_tables = false, .only_reads = true}).value();
 
-  early.Save(rows_, WallTime(1ms));
-  const RowOwner next(*claimer, {"k", "a"});
-  EXPECT_TRUE(next.claimed.keeps_rows);
-  EXPECT_EQ(next.Text() + idle.WakeUps() + Format(), "a=1 k/a@1 2");
-  EXPECT_THAT(Save(*eraser, next.claimed.claim, "plain"), IsOk());
-  EXPECT_EQ(RowOwner(*claimer, {"k", "a"}).Text() + idle.WakeUps(), "");
+  EXPECT_EQ(Listed(*store) + Format() + server_.Sql("SELECT to_regclass('quern.grain_row')"),
+            "old1");
 }
 
 TEST_F(PostgresMigrationsTest, ARoleWithoutTheRightGetsTheStatementThatGrantsIt) {
-  const auto store = OpenAsApp();
-  const Status refused = Step(*store);
+  EXPECT_THAT(OpenAsApp({.url = "", .creates_tables = false}),
+              StatusIs(Code::kNotFound, HasSubstr("start a node")));
+  const Status refused = OpenAsApp().status();
   ASSERT_THAT(refused, StatusIs(Code::kPermissionDenied, HasSubstr("run: ")));
-  EXPECT_FALSE(Claim(*store, "a").keeps_rows);
+  EXPECT_EQ(Format(), "1");
   const std::string message(refused.message());
 
   ASSERT_EQ(server_.Sql(message.substr(message.find("run: ") + 5)), "");
 
-  EXPECT_THAT(Step(*store), IsOk());
-  EXPECT_FALSE(store->row_store()->has_older_format());
+  EXPECT_THAT(OpenAsApp(), IsOk());
+  EXPECT_EQ(Format(), "2");
 }
 
-TEST_F(PostgresMigrationsTest, StepsAtOnceNeedNoLockThatAWriterHolds) {
+TEST_F(PostgresMigrationsTest, OpeningsAtOnceNeedNoLockThatAWriterHolds) {
   const auto writer = server_.Connect();
   ASSERT_EQ(RunSql(*writer,
                    "BEGIN; LOCK quern.store, quern.grain_state, quern.grain_json, "
                    "quern.grain_event IN ROW EXCLUSIVE MODE"),
             "");
-  std::vector<std::future<Status>> steps(6);
+  std::vector<std::future<Status>> openings(6);
 
-  for (auto& step : steps)
-    step = std::async(std::launch::async, [this] { return Step(*server_.Open()); });
+  for (auto& opening : openings) {
+    opening = std::async(std::launch::async, [this] {
+      return PostgresStateStore::Open({.url = server_->url()}).status();
+    });
+  }
 
-  for (auto& step : steps) EXPECT_THAT(step.get(), IsOk());
+  for (auto& opening : openings) EXPECT_THAT(opening.get(), IsOk());
   EXPECT_EQ(Format(), "2");
 }
 
-TEST_F(PostgresMigrationsTest, TheFormatRisesWithTheStepOfTheLastCluster) {
-  const auto other = OpenAsApp("other");
-  ASSERT_THAT(Save(*other, Claim(*other, "a").claim, "x"), IsOk());
+TEST_F(PostgresMigrationsTest, TheFormatRisesWithTheOpeningOfTheLastCluster) {
+  SaveAsOlderVersion("other");
 
-  ASSERT_THAT(Step(*server_.Open()), IsOk());
+  server_.Open();
   EXPECT_EQ(Format(), "1");
-  EXPECT_TRUE(Claim(*OpenAsApp(), "a").keeps_rows);
-  EXPECT_FALSE(Claim(*other, "a").keeps_rows);
 
-  ASSERT_THAT(Step(*other), IsOk());
+  ASSERT_THAT(OpenAsApp({.url = "", .cluster = "other"}), IsOk());
   EXPECT_EQ(Format(), "2");
 }
 
-TEST_F(PostgresMigrationsTest, AnOlderVersionCannotListAClusterThatHasTakenTheStep) {
-  Claim(*OpenAsApp("other"), "a");
+TEST_F(PostgresMigrationsTest, AVersionWithoutRowsCannotListAMigratedCluster) {
+  SaveAsOlderVersion("other");
+
   const auto store = server_.Open();
 
-  ASSERT_THAT(Step(*store), IsOk());
-
-  // That version lists these records, and ends with DATA_LOSS at marks that do not decode.
-  EXPECT_EQ(
-      server_.Sql(
-          "SELECT encode(marks, 'escape') FROM quern.grain_state WHERE schema_version IS NOT NULL"),
-      "rows");
+  // That version lists this record, and ends with DATA_LOSS at marks that do not decode.
+  EXPECT_EQ(server_.Sql(
+                "SELECT encode(marks, 'escape') FROM quern.grain_state WHERE cluster = 'default'"),
+            "rows");
   EXPECT_FALSE(internal::DecodeMarks("rows").has_value());
-  EXPECT_THAT(store->ForEach("", kPatience,
-                             [](const StoredState&) { return absl::InternalError("listed"); }),
-              IsOk());
+  EXPECT_EQ(Listed(*store), "");
 }
 
 }  // namespace quern::postgres::migrations_test

@@ -136,25 +136,18 @@ TEST_F(PostgresLargeValueTest, APatchSharesItsBatchWithARefusedSave) {
   EXPECT_TRUE(IsStored());
 }
 
-TEST_F(PostgresLargeValueTest, AnOlderSchemaGetsWholeValues) {
-  server_.CreateOlderSchema(StateTablesScript() + HistoryTablesScript());
-
-  EXPECT_GT(LogOfChanges(*server_.Open()), 400'000);
-}
-
 TEST_F(PostgresLargeValueTest, ASchemaWithRowsGetsTheFunctionsFromARoleThatMayCreateThem) {
   server_.CreateOlderSchema(
       StateTablesScript() + HistoryTablesScript() + RowTablesScript() +
       "UPDATE quern.store SET format = 2; CREATE USER app PASSWORD 'pw'; "
       "GRANT USAGE ON SCHEMA quern TO app; GRANT ALL ON ALL TABLES IN SCHEMA quern TO app");
-  const auto store =
-      PostgresStateStore::Open({.url = "postgres://app:pw@" + server_.address() + "/postgres"})
-          .value();
-  EXPECT_GT(LogOfChanges(*store), 400'000);
+  const PostgresStateStoreOptions app{.url =
+                                          "postgres://app:pw@" + server_.address() + "/postgres"};
+  EXPECT_GT(LogOfChanges(*PostgresStateStore::Open(app).value()), 400'000);
 
   server_.Open();
 
-  EXPECT_LT(LogOfChanges(*store), 10'000);
+  EXPECT_LT(LogOfChanges(*PostgresStateStore::Open(app).value()), 10'000);
 }
 
 }  // namespace quern::postgres::patch_test

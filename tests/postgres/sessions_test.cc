@@ -4,7 +4,6 @@
 #include <fstream>
 #include <optional>
 
-#include "history_schema.h"
 #include "lane.h"
 #include "pooler.h"
 #include "quern/runtime/internal/row_store.h"
@@ -132,13 +131,7 @@ TEST_P(PostgresRouteTest, LockedRowsCostOneWaitAndFailOnlyTheirGrains) {
   EXPECT_THAT(Save(*store_, claims[7], "x"), IsOk());
 }
 
-// The parameter says whether the schema is that of an older version.
-class PostgresSchemaTest : public PostgresSessionsTest,
-                           public ::testing::WithParamInterface<bool> {};
-INSTANTIATE_TEST_SUITE_P(Older, PostgresSchemaTest, ::testing::Bool());
-
-TEST_P(PostgresSchemaTest, CreatingAnIndexDelaysOnlySavesWithJsonAndFailsNone) {
-  if (GetParam()) server_.CreateOlderSchema(StateTablesScript() + HistoryTablesScript());
+TEST_F(PostgresSessionsTest, CreatingAnIndexDelaysOnlySavesWithJsonAndFailsNone) {
   const auto store = OpenAt(server_->port());
   const StateClaim claim = Claim(*store, "json").claim;
   const auto other = Lock("CREATE INDEX ON quern.grain_json (json)");

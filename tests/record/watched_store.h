@@ -72,9 +72,6 @@ class WatchedStore final : public StateStore, public internal::RowStore {
     if (has_crashed_) return done(Crashed());
     inner_.row_store()->ReadWakeUps(std::move(range), timeout, std::move(done));
   }
-  void BeginRows(Duration timeout, std::function<void(Status)> done) override {
-    inner_.row_store()->BeginRows(timeout, std::move(done));
-  }
 
  private:
   static Status Crashed() { return absl::UnavailableError("the process has crashed"); }

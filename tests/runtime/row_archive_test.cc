@@ -17,6 +17,7 @@
 #include "quern/testing/internal/row_store_cases.h"
 #include "shrinking_input.h"
 #include "state_file.h"
+#include "test_database.h"
 
 namespace quern::internal {
 namespace {
@@ -138,17 +139,17 @@ TEST_F(RowArchiveTest, AnInterruptedImportIsMarkedAndItsRepetitionCompletesIt) {
   EXPECT_TRUE(Export(*file_.store) == bytes);
 }
 
-TEST_F(RowArchiveTest, AnOlderFileTakesOnlyFoldedStatesAndKeepsItsFormat) {
-  file_.MakeOlder();
+TEST_F(RowArchiveTest, AStoreWithoutRowsTakesOnlyFoldedStates) {
+  struct WithoutRows : test::TestDatabase {
+    RowStore* row_store() override { return nullptr; }
+  } target;
   Fill(memory_, 3, 1);
-  EXPECT_EQ(CopyStates(memory_, *file_.store).status(), Status());
+  EXPECT_EQ(CopyStates(memory_, target).status(), Status());
   Fill(memory_, 5, kLarge, 'y');
 
-  EXPECT_EQ(CopyStates(memory_, *file_.store, {.replace = true}).status(), CannotImportRows(id_));
+  EXPECT_EQ(CopyStates(memory_, target, {.replace = true}).status(), CannotImportRows(id_));
 
-  EXPECT_EQ(Describe(*file_.store), "x: 0 rows, 3 inline");
-  EXPECT_EQ(file_.Sql("PRAGMA user_version"), "1");
-  EXPECT_THAT(RowOwner(*file_.store, ImportedWorkId(1)).claimed.snapshot.data, HasSubstr(id_.kind));
+  EXPECT_THAT(RowOwner(target, ImportedWorkId(1)).claimed.snapshot.data, HasSubstr(id_.kind));
 }
 
 TEST_F(RowArchiveTest, AStateThatLacksRowsFailsAnExportAndCanBeDeleted) {

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "quern/runtime/internal/sqlite_state_file.h"
 #include "quern/testing/state_store_conformance.h"
 #include "state_file.h"
 
@@ -20,45 +21,45 @@ using ::testing::HasSubstr;
 class SqliteRowsTest : public ::testing::Test, public StateFile {
  protected:
   RowOwner Own() const { return {*store, {"rows", "a"}}; }
-  Status BeginRows() const {
-    return AwaitCallback<Status>(
-        [&](auto done) { store->row_store()->BeginRows(RowOwner::kTimeout, done); });
-  }
 
   const RowWrite one_row_{.changes = {{"p", "a", "1"}}};
 };
 
-TEST_F(SqliteRowsTest, AnOlderFileKeepsItsFormatUntilTheStep) {
+TEST_F(SqliteRowsTest, AnOlderFileIsMigratedAtItsOpening) {
+  Own().Save({});
   MakeOlder();
-  RowOwner before = Own();
-  before.claimed.claim = before.TryClear().value();
-  before.Save({});
-  EXPECT_TRUE(store->row_store()->has_older_format() && !before.claimed.keeps_rows);
-  EXPECT_TRUE(absl::IsFailedPrecondition(
-      before.TrySave({.data = "", .marks = {}, .rows = one_row_}).status()));
-  EXPECT_EQ(before.WakeUps() + Sql("PRAGMA user_version"), "1");
 
-  ASSERT_EQ(BeginRows(), Status());
-  ASSERT_EQ(BeginRows(), Status());
-
-  EXPECT_FALSE(store->row_store()->has_older_format());
-  before.Save({});
-  Own().Save(one_row_, WallTime());
   Reopen();
-  const RowOwner after = Own();
-  EXPECT_EQ(after.Text() + after.WakeUps() + Sql("PRAGMA user_version"), "a=1 rows/a@0 2");
+
+  RowOwner owner = Own();
+  EXPECT_EQ(owner.claimed.snapshot.data, "saved");
+  owner.Save(one_row_, WallTime());
+  EXPECT_EQ(owner.Text() + owner.WakeUps() + Sql("PRAGMA user_version"), "a=1 rows/a@0 2");
 }
 
-TEST_F(SqliteRowsTest, AFailedStepChangesNothingAndCanBeRepeated) {
+TEST_F(SqliteRowsTest, AnOlderFileIsExportedWithoutAChange) {
+  Own().Save({});
+  MakeOlder();
+  std::string listed;
+
+  const Status read = quern::internal::ReadSqliteKind(path, "rows", [&](const StoredState& state) {
+    listed += state.snapshot.data;
+    return absl::OkStatus();
+  });
+
+  EXPECT_EQ(read, Status());
+  EXPECT_EQ(listed + Sql("PRAGMA user_version"), "saved1");
+}
+
+TEST_F(SqliteRowsTest, AFailedMigrationChangesNothingAndCanBeRepeated) {
   MakeOlder();
   ASSERT_EQ(Sql("CREATE TABLE grain_row (own)"), "");
 
-  EXPECT_THAT(BeginRows().ToString(), HasSubstr("grain_row already exists"));
+  EXPECT_THAT(SqliteStateStore::Open({.path = path}).status().ToString(),
+              HasSubstr("grain_row already exists"));
 
-  EXPECT_FALSE(Own().claimed.keeps_rows);
-  Own().Save({});
   EXPECT_EQ(Sql("DROP TABLE grain_row; PRAGMA user_version"), "1");
-  EXPECT_EQ(BeginRows(), Status());
+  EXPECT_EQ(SqliteStateStore::Open({.path = path}).status(), Status());
 }
 
 TEST_F(SqliteRowsTest, AFileWithRowsAndAnOlderNumberIsRefused) {

@@ -39,13 +39,12 @@ struct StateFile {
     return result;
   }
 
-  // Gives the file the tables of the versions without rows.
+  // Closes the file, and gives it the tables of the versions without rows.
   void MakeOlder() {
     store.reset();
     Sql("DROP TRIGGER grain_row_orphaned; DROP TABLE grain_row; DROP INDEX grain_state_wake; "
         "ALTER TABLE grain_state DROP has_rows; ALTER TABLE grain_state DROP wake_ns; "
         "PRAGMA user_version = 1");
-    Reopen();
   }
 
   const TempFolder folder;

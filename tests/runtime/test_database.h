@@ -1,5 +1,4 @@
-// A database in memory that may have the format of an older version, and whose calls a test can make fail.
-// For a single thread.
+// A database in memory whose calls a test can make fail. For a single thread.
 
 #ifndef QUERN_TESTS_RUNTIME_TEST_DATABASE_H_
 #define QUERN_TESTS_RUNTIME_TEST_DATABASE_H_
@@ -25,17 +24,11 @@ class TestDatabase : public MemoryStateCatalog,
 
   void Claim(const GrainId& id, const Epoch& epoch, Duration timeout,
              Done<ClaimedState> done) override {
-    older_claims += is_older ? 1 : 0;
-    inner().Claim(id, epoch, timeout, [&](StatusOr<ClaimedState> state) {
-      if (state.ok()) state->keeps_rows = !is_older;
-      done(std::move(state));
-    });
+    inner().Claim(id, epoch, timeout, std::move(done));
   }
   void Save(const StateClaim& claim, StateSnapshot snapshot, Duration timeout,
             Done<StateClaim> done) override {
     if (!failure.ok()) return done(failure);
-    if (is_older && (snapshot.rows || snapshot.wake_at))
-      return done(absl::FailedPreconditionError("no rows"));
     inner().Save(claim, std::move(snapshot), timeout, std::move(done));
   }
   void Clear(const StateClaim& claim, Duration timeout, Done<StateClaim> done) override {
@@ -53,21 +46,8 @@ class TestDatabase : public MemoryStateCatalog,
     if (!failure.ok()) return done(failure);
     inner().row_store()->ReadWakeUps(std::move(range), timeout, std::move(done));
   }
-  void BeginRows(Duration /*timeout*/, std::function<void(Status)> done) override {
-    finish_upgrade = [this, done] {
-      is_older = !upgrade_failure.ok();
-      done(upgrade_failure);
-    };
-    if (!holds_upgrade) finish_upgrade();
-  }
-  bool has_older_format() const override { return is_older; }
 
-  bool is_older = false;
-  int older_claims = 0;
   Status failure;  // of saves and of listings of wake-ups
-  Status upgrade_failure;
-  bool holds_upgrade = false;  // until the test calls `finish_upgrade`
-  std::function<void()> finish_upgrade;
 
  private:
   StateStore& inner() { return MemoryStateCatalog::store(); }

@@ -18,8 +18,6 @@ class DriversTest(Machine):
         self.program("bin/python3", f'if [ "$3" = --needs ]; then shift 2; exec {sys.executable} -B {ROOT}/bench/suite/main.py "$@"; fi; {ECHO}')
         self.program("bin/git", "true")
         self.program("bin/ninja", "echo 'codec/a_fuzz: CXX_EXECUTABLE_LINKER'")
-        for commit in ("c981ca5", "ffa97f91"):
-            (self.root / f"build/old-node/{commit}/quern").mkdir(parents=True)
         for name in ("tools/lint/requirements.txt", "build/python/requirements.txt", "tools/docs/requirements.txt", ".ci/run",
                      "build/python-docs/requirements.txt", "tests/dashboard/package-lock.json", "build/dashboard/installed.json",
                      "build/python/bin/codespell", "build/python/bin/ruff", "build/python/bin/mypy", "build/python-docs/bin/python",
@@ -33,7 +31,7 @@ class DriversTest(Machine):
                 ("bench --soak 1", "quern_soak", f"{SUITE} --soak 1"),
                 ("bench remote --quick", "bench/remote/all", f"{SUITE} remote --quick"),
                 ("bench --compile --quick", None, f"{SUITE} --compile --quick"),
-                ("bench cluster asks", "quern_lock_bench.*quern_old_target_node", f"{SUITE} cluster asks"),
+                ("bench cluster asks", "quern_lock_bench", f"{SUITE} cluster asks"),
                 ("bench topics layouts", "quern_topic_bench.*quern_layouts_bench", f"{SUITE} topics layouts"),
                 ("bench admin --help", None, f"{SUITE} admin --help"),
                 ("bench --from old.json", None, f"{SUITE} --from old.json"),

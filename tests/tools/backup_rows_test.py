@@ -50,7 +50,7 @@ class RowsTest(BackupTest):
                 banks[target] = running.enter_context(self.bank(target))
             for target, bank in banks.items():
                 until(f"the credits in {target}", lambda bank=bank: int(bank.do("balance", 1)) == 7 * CALLS)
-        self.assertEqual(column(older, "PRAGMA user_version"), {1})
+        self.assertEqual(column(older, "PRAGMA user_version"), {2})
 
     def test_a_backup_under_load_has_the_rows_of_one_revision(self) -> None:
         with self.bank(self.data()) as bank:
@@ -73,8 +73,7 @@ class RowsTest(BackupTest):
         with self.bank(self.data()) as bank:
             self.assertEqual(bank.do("stock", 20_000), "OK")
 
-        for target in SERVERS.nats(), self.older_data("older"):
-            self.refused("vault/v has more than 4 MiB of rows", "migrate", "--from", self.data(), "--to", target)
+        self.refused("vault/v has more than 4 MiB of rows", "migrate", "--from", self.data(), "--to", SERVERS.nats())
 
 
 if __name__ == "__main__":

@@ -124,8 +124,9 @@ class LiveTest(BackupTest):
 
 class StoresTest(BackupTest):
     def test_states_migrate_through_each_store_unchanged(self):
-        with self.bank(self.older_data()) as bank:
+        with self.bank(self.older_data(), ADMIN_WRITABLE="yes", BANK_CUSTOMERS="yes") as bank:
             bank.do("open", 300)
+            self.quern("ask", "customer/a", "Move", '{"street": "with a reminder"}', "--timeout", "20s")
             bank.do("run", 300)
             bank.do("more", 100)
         stores = [self.data(), SERVERS.nats(), SERVERS.postgres(), SERVERS.etcd(), f"local:{self.data('local')}", self.data("last.db")]

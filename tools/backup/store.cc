@@ -60,10 +60,7 @@ Status Store::KeepsHistory() {
   return absl::FailedPreconditionError("only SQLite and PostgreSQL keep those");
 }
 
-bool Store::KeepsRows() {
-  const quern::internal::RowStore* const rows = catalog().store().row_store();
-  return rows != nullptr && !rows->has_older_format();
-}
+bool Store::KeepsRows() { return catalog().store().row_store() != nullptr; }
 
 // It deletes all states first, because finding those that `states` lacks would need all ids in memory.
 // The record of an erased grain stays until it is replaced, so that a repetition still knows that erasure.

@@ -8,13 +8,6 @@ prepare_current_nats_server() {
   if [[ -x $kCurrentNatsServer ]]; then export QUERN_CURRENT_NATS_SERVER=$PWD/$kCurrentNatsServer; fi
 }
 
-# A variable that is set already names a ready program or, if it is empty, leaves that comparison out.
-prepare_old_nodes() {
-  [[ -v QUERN_OLD_NODE ]] || build_old_node c981ca5 QUERN_OLD_NODE
-  [[ -v QUERN_OLD_TARGET_NODE ]] || build_old_node ffa97f91 QUERN_OLD_TARGET_NODE quern_old_target_node \
-    "-DCMAKE_PROJECT_quern_old_node_INCLUDE=$PWD/bench/cluster/old_target_node.cmake"
-}
-
 # needed FIELD: the distinct words of that field in the lines "PACKAGES;TARGETS;STEPS"
 needed() { cut -d';' -f"$1" | tr ' ' '\n' | awk 'NF && !seen[$0]++'; }
 

@@ -29,8 +29,7 @@ cmd_faults() {
     "$1_storm" || fail "faults of the $1" "a call has failed or the books do not balance; build/$preset/tests/shop has the log" "./dev faults $1"
     return
   fi
-  if ((!$#)) || [[ $* == *0d90d340* ]]; then [[ -v QUERN_OLD_BANK ]] || build_old_node 0d90d340 QUERN_OLD_BANK quern_old_bank; fi
-  if ((!$#)) || [[ $* == *f4bfc071* ]]; then [[ -v QUERN_RELEASED_BANK ]] || build_old_node f4bfc071 QUERN_RELEASED_BANK quern_old_bank; fi
+  if ((!$#)) || [[ $* == *f4bfc071* ]]; then [[ -v QUERN_OLD_BANK ]] || build_old_bank; fi
   if server=$(PATH=$PATH:/usr/sbin command -v nats-server); then servers+=("$server"); fi
   if [[ ${QUERN_NATS_SERVER:-} == "${servers[0]:-}" ]]; then unset QUERN_NATS_SERVER; fi  # that one is no second
   build_current_nats_server

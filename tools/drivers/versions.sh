@@ -22,17 +22,17 @@ offer_current_nats_server() {
   fi
 }
 
-# build_old_node COMMIT VARIABLE [PROGRAM CMAKE_OPTION]: builds a node of the fault cases with that commit, or another program, and
-# exports its path in the variable.
-build_old_node() {
-  local -r commit=$1 variable=$2 folder=build/old-node/$1 program=${3:-quern_old_node}
+# Builds the bank of the fault cases with the last release, and names it in QUERN_OLD_BANK.
+build_old_bank() {
+  local -r commit=f4bfc071 program=quern_old_bank
+  local -r folder=build/old-node/$commit
   if [[ ! -d $folder/quern ]]; then
     step "check out $commit" build/logs/old-node.log quiet "git fetch --unshallow" \
       bash -c "set -o pipefail; mkdir -p $folder && git archive --prefix=quern/ $commit | tar -x -C $folder"
   fi
   step "configure the old node" build/logs/old-node.log quiet "rm -r $folder, then the same command again" \
-    cmake -G Ninja -S tests/integration/old_node -B $folder/build -DOLD_QUERN="$PWD/$folder/quern" -DOLD_COMMIT="$commit" "${@:4}"
+    cmake -G Ninja -S tests/integration/old_node -B $folder/build -DOLD_QUERN="$PWD/$folder/quern"
   step "build the old node" build/logs/old-node.log progress "rm -r $folder, then the same command again" \
     cmake --build $folder/build -j "$jobs" --target "$program"
-  export "$variable=$PWD/$folder/build/$program"
+  export "QUERN_OLD_BANK=$PWD/$folder/build/$program"
 }

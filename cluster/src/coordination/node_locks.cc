@@ -109,8 +109,8 @@ void NodeLocks::OnEvicted(const Status& why) {
   if (global_ != nullptr) global_->table.OnEvicted(why);
 }
 
-void NodeLocks::SetRetires(bool retires) {
-  retires_ = retires && !ends_;
+void NodeLocks::UpdateErasers() {
+  retires_ = !ends_;
   table_.eraser().SetEnabled(retires_);
   if (global_ != nullptr) global_->table.eraser().SetEnabled(retires_);
 }

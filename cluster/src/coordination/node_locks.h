@@ -39,8 +39,8 @@ class NodeLocks {
   void OnFrozen();
   bool GiveUp();
 
-  // Says whether the records of free locks are deleted.
-  void SetRetires(bool retires);
+  // Lets the records of free locks be deleted, unless the node is ending.
+  void UpdateErasers();
   LockEraser& eraser() { return table_.eraser(); }  // of the cluster's own locks
 
   static bool Handles(std::string_view type);

@@ -201,7 +201,7 @@ void NodeImpl::StartProtocols(const StoreIdentity& store) {
   }
   report_.Attach(this, {&records_, &leases_, options_.states});
   StartLocks(store);
-  retirement_.emplace(context_, records_, *directory_, *locks_, *seat_);
+  retirement_.emplace(context_, records_, *directory_, *locks_);
   upgrade_step_.emplace(context_, *seat_);
   membership_ = std::make_unique<Membership>(membership, records_, leases_, executor(),
                                              *options_.clock, *options_.random, *options_.logger,

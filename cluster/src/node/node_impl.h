@@ -128,7 +128,6 @@ class NodeImpl : public Node,
   }
   void RestartGlobalLocks(std::optional<uint64_t> incarnation) override;
   void OnFinalLevel(uint32_t level) override {
-    if (retirement_) retirement_->OnFinalLevel(level);
     if (upgrade_step_) upgrade_step_->OnFinalLevel(level);
   }
 

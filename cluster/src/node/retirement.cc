@@ -24,33 +24,19 @@ constexpr int kRestPerSweep = 10;
 }  // namespace
 
 Retirement::Retirement(NodeContext& node, ControlPlane& plane, GrainDirectory& directory,
-                       NodeLocks& locks, NetworkSeat& seat)
+                       NodeLocks& locks)
     : node_(node),
       plane_(plane),
       directory_(directory),
       locks_(locks),
-      seat_(seat),
       eraser_(std::make_shared<StateEraser>(plane, *node.io, node.options.cluster_id,
-                                            *node.options.clock, *node.options.random)),
-      final_level_(node.options.extension == nullptr ? node.options.final_level : 0) {}
+                                            *node.options.clock, *node.options.random)) {}
 
 Retirement::~Retirement() { eraser_->Stop(); }
-
-bool Retirement::IsFinal() const {
-  const View& view = *node_.view;
-  const uint32_t without_upgrade = node_.options.extension == nullptr ? view.lowest_level : 0;
-  return std::min(view.Level(), std::max(final_level_, without_upgrade)) >= kRetirementLevel;
-}
 
 bool Retirement::IsCoordinator() const {
   const Member* const coordinator = node_.view->Coordinator();
   return coordinator != nullptr && coordinator->process_id == node_.process_id;
-}
-
-void Retirement::OnFinalLevel(uint32_t level) {
-  if (level <= final_level_) return;
-  final_level_ = level;
-  if (node_.view != nullptr) Update();
 }
 
 void Retirement::OnView(const View* previous) {
@@ -64,18 +50,10 @@ void Retirement::OnView(const View* previous) {
 
 void Retirement::Update() {
   const View& view = *node_.view;
-  const bool is_final = IsFinal();
-  seat_.SetRetiresRecords(is_final);
-  locks_.SetRetires(is_final);
-  if (!is_final && IsCoordinator() && view.Level() >= kRetirementLevel &&
-      node_.options.extension == nullptr && !std::exchange(has_advised_, true)) {
-    node_.options.logger->Log(
-        LogLevel::kInfo, "records of ended grains and free locks stay until the upgrade is final",
-        {{"advice", "If no rollback is needed, set final_level."}});
-  }
-  if (std::exchange(sweeps_, is_final && IsCoordinator()) || !sweeps_) return;
+  locks_.UpdateErasers();
+  if (std::exchange(sweeps_, IsCoordinator()) || !sweeps_) return;
   // The first member of a new cluster has had no predecessor.
-  const bool is_new = view.Coordinator()->incarnation == 1 && view.lowest_level >= kRetirementLevel;
+  const bool is_new = view.Coordinator()->incarnation == 1 && view.lowest_level != 0;
   SweepAt(TimeAfter(node_.options.clock->Now(), is_new ? kSweepEvery : kSweepDelay));
 }
 

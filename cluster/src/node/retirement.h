@@ -1,18 +1,15 @@
-// Retirement decides whether a node deletes the records of ended grains and free locks: only once the
-// upgrade is final. On the coordinator it also sweeps the control plane for those that their last owners
-// have left behind (docs/internals/stored-records.md). Executor only.
+// Retirement sweeps the control plane for the records of ended grains and free locks that their last owners
+// have left behind (docs/internals/stored-records.md). Only the coordinator does so. Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_RETIREMENT_H_
 #define QUERN_CLUSTER_SRC_NODE_RETIREMENT_H_
 
-#include <cstdint>
 #include <memory>
 #include <string>
 
 #include "member/node_context.h"
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/grain_directory.h"
-#include "quern/runtime/network_seat.h"
 #include "quern/support/lifetime.h"
 
 namespace quern::cluster {
@@ -23,16 +20,12 @@ class StateEraser;
 class Retirement {
  public:
   // All must outlive it.
-  Retirement(NodeContext& node, ControlPlane& plane, GrainDirectory& directory, NodeLocks& locks,
-             NetworkSeat& seat);
+  Retirement(NodeContext& node, ControlPlane& plane, GrainDirectory& directory, NodeLocks& locks);
   ~Retirement();
 
   void OnView(const View* previous);
-  // Takes a level that is final in all datacenters.
-  void OnFinalLevel(uint32_t level);
 
  private:
-  bool IsFinal() const;
   bool IsCoordinator() const;
   void Update();
   void SweepAt(Time time);
@@ -48,11 +41,8 @@ class Retirement {
   ControlPlane& plane_;
   GrainDirectory& directory_;
   NodeLocks& locks_;
-  NetworkSeat& seat_;
   const std::shared_ptr<StateEraser> eraser_;  // shared with its callbacks
-  uint32_t final_level_;
-  bool sweeps_ = false;  // this node is in charge
-  bool has_advised_ = false;
+  bool sweeps_ = false;                        // this node is in charge
 
   Time due_ = kNever;  // the next sweep
   Executor::TimerId timer_ = 0;

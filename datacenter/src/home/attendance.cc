@@ -5,7 +5,7 @@
 
 namespace quern::datacenter {
 
-// Members of older versions never ask, and neither do those that are still joining.
+// Members without a datacenter never ask, and neither do those that are still joining.
 void Attendance::OnView() {
   const Time now = context_.clock.Now();
   const auto before = std::exchange(members_, {});

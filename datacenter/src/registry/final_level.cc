@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "quern/cluster/limits.h"
-
 namespace quern::datacenter {
 namespace {
 
@@ -34,7 +32,7 @@ void FinalLevel::Apply(const Authorship& author, const std::vector<DatacenterInf
   }
   const uint32_t accepted =
       std::max({accepted_, author.info.accepted_level, std::min(final_, author.level),
-                had_record_ ? 0 : std::min(by_all_others, cluster::kImplicitFinalLevelMax)});
+                had_record_ ? 0 : by_all_others});
   record.set_accepted_level(accepted);
   record.set_final_level(std::max(final_, std::min(accepted, by_those_in_use)));
 }

@@ -16,7 +16,7 @@ bool IsBuiltIn(std::string_view kind) {
 
 }  // namespace
 
-// A member of an older version would place grains without a term, so claims begin only when the last
+// A member without a datacenter would place grains without a term, so claims begin only when the last
 // of those has left.
 bool KindScopes::OnView(const cluster::ViewInfo& view) {
   Scopes here;

@@ -9,8 +9,7 @@
 namespace quern::datacenter {
 
 void FormerWakeUps::OnClaimed(const ClaimedState& state) {
-  const quern::internal::RowStore* const rows = context_.options.own->row_store();
-  if (rows == nullptr || rows->has_older_format()) return;
+  if (context_.options.own->row_store() == nullptr) return;
   if (!quern::internal::WakeUpOf(state.snapshot).has_value()) return;
   const absl::MutexLock lock(&mutex_);
   // A grain that ends without a write stays noted. Forgetting one costs at most needless wake-ups.

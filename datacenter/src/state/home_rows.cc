@@ -68,21 +68,4 @@ void HomeRows::List(Side& side, const quern::internal::WakeUpRange& range, Durat
   side.rows->ReadWakeUps(range, timeout, context_.executor->Wrap<WakeUps>(took));
 }
 
-// The two may be one database, so they take turns.
-void HomeRows::BeginRows(Duration timeout, std::function<void(Status)> done) {
-  Upgrade(own_, timeout / 2, [this, timeout, done = std::move(done)](const Status& own) {
-    Upgrade(global_, timeout / 2,
-            [own, done](const Status& global) { done(own.ok() ? global : own); });
-  });
-}
-
-void HomeRows::Upgrade(const Side& side, Duration timeout,
-                       const std::function<void(Status)>& done) {
-  if (!side.is_older()) return done(absl::OkStatus());
-  const auto named = [name = std::string(side.name), done](const Status& status) {
-    done(status.ok() ? status : Status(status.code(), name + ": " + std::string(status.message())));
-  };
-  side.rows->BeginRows(timeout, context_.executor->Wrap<Status>(named));
-}
-
 }  // namespace quern::datacenter

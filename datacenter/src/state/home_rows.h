@@ -26,23 +26,17 @@ class HomeRows final : public quern::internal::RowStore {
   // listing begins without `after`, so that not every page waits for it.
   void ReadWakeUps(quern::internal::WakeUpRange range, Duration timeout,
                    std::function<void(WakeUps)> done) override;
-  // Tries both stores, even if the first one fails.
-  void BeginRows(Duration timeout, std::function<void(Status)> done) override;
-  bool has_older_format() const override { return own_.is_older() || global_.is_older(); }
 
  private:
   struct Side {
-    bool is_older() const { return rows != nullptr && rows->has_older_format(); }
-
     RowStore* const rows;
     const char* const name;
     Status listed = {};  // by its last ReadWakeUps(); executor only
   };
 
-  // Both call `done` at once or on the executor. The first is executor only.
+  // Calls `done` at once or on the executor. Executor only.
   void List(Side& side, const quern::internal::WakeUpRange& range, Duration timeout,
             const std::function<void(WakeUps)>& done);
-  void Upgrade(const Side& side, Duration timeout, const std::function<void(Status)>& done);
 
   StateContext& context_;
   Side own_;

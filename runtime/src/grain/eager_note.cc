@@ -59,9 +59,7 @@ void DeleteEagerNote(Activation& activation) {
   // The lease has ended during the deletion, which may have followed the read of a successor.
   if (cleared.ok() && !activation.MayServe())
     return SetEagerNote(activation, /*exists=*/true).IgnoreError();
-  if (cleared.ok() && activation.services().retires_records().load(std::memory_order_relaxed)) {
-    activation.services().options().state_store->Retire(*cleared);
-  }
+  if (cleared.ok()) activation.services().options().state_store->Retire(*cleared);
 }
 
 }  // namespace quern::internal

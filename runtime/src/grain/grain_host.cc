@@ -9,7 +9,6 @@
 #include "grain/grain_proxy.h"
 #include "grain/lowest_grains.h"
 #include "grain/services.h"
-#include "grain/store_upgrade.h"
 #include "messaging/envelope_extra.h"
 #include "messaging/handler_error.h"
 #include "network/sender_fence.h"
@@ -106,11 +105,8 @@ Status GrainHost::Host(const GrainType& type, GrainOptions options) {
     if (!admitted.ok()) return admitted.status();
     kind->state_store = *admitted;
   }
-  StateStore* const used = kind->options.stateless_workers == 0 ? kind->state_store : nullptr;
   kind->pacers = &services_.grain_kinds().PacersOf(kind->state_store, services_);
-  Status added = services_.grain_kinds().Add(std::move(kind));
-  if (added.ok() && used != nullptr) services_.store_upgrade().Add(*used);
-  return added;
+  return services_.grain_kinds().Add(std::move(kind));
 }
 
 Epoch GrainHost::NextLocalEpoch() {

@@ -276,8 +276,7 @@ void GrainObject::ReportLoss(const Status& why) const {
 
 void GrainObject::Destroy() {
   Record* const held = instance_.grain == nullptr ? nullptr : record();
-  if (held != nullptr && held->is_blank() &&
-      activation_.services().retires_records().load(std::memory_order_relaxed)) {
+  if (held != nullptr && held->is_blank()) {
     activation_.kind().state_store->Retire(held->queue().claim());
   }
   instance_ = {};

@@ -52,7 +52,7 @@ Status NestedCalls::BeforeSend(Cell& target, Envelope& envelope) {
   const size_t owed_before = owed_;
   const bool is_deduplicated = wire != nullptr && AddKey(grain->grain_id(), *wire, envelope);
   is_repeatable_ = is_repeatable_ && is_deduplicated && !may_undo_ &&
-                   &target.services() == &activation_.services() && TargetsKnowKeys();
+                   &target.services() == &activation_.services();
   if (owed_ == owed_before || has_diverged_) {
     Status allowed = CheckNewEffect(envelope.signature->message_name);
     if (!allowed.ok()) return allowed;
@@ -115,7 +115,6 @@ bool NestedCalls::AddKey(const GrainId& target, const WireEntry& wire, Envelope&
   // A later release may keep replies for longer, and would take a forgotten call for a new one.
   if (own_key.empty())
     kept_until_ = std::min(kept_until_, WallTimeAfter(since_, kind->options.keep_replies));
-  may_leave_cluster_ |= kind->options.placement.scope != GrainScope::kDatacenter;
   // The receiver of a key that the handler has chosen cannot know that it has forgotten it.
   return own_key.empty() || kind->options.keep_replies >= activation_.kind().options.keep_replies;
 }
@@ -147,13 +146,6 @@ void NestedCalls::OnFailedAsk(const Status& error) {
   }
 }
 
-bool NestedCalls::TargetsKnowKeys() const {
-  using enum GrainServices::KeyReach;
-  GrainServices& services = activation_.services();
-  return services.key_reach().load() >= (may_leave_cluster_ ? kEverywhere : kCluster) ||
-         services.router().empty();
-}
-
 // The runtime sees which calls follow a failed ask or a stop. It does not see when a handler meets an error of
 // its own, so then each call but the first may have undone another.
 bool NestedCalls::MayResume(const Status& error) const {
@@ -162,16 +154,16 @@ bool NestedCalls::MayResume(const Status& error) const {
   const bool has_undone_nothing =
       met_transient_error_ || was_stopped || (!error.ok() && !has_later_call_);
   return has_undone_nothing && is_repeatable_ && !has_other_work_ &&
-         calls_.size() <= kResumableCallsMax && TargetsKnowKeys();
+         calls_.size() <= kResumableCallsMax;
 }
 
-// The bytes are varints: the two times, may_leave_cluster_, and the number and the topic of each call.
+// The bytes are varints: the two times, an unused one, and the number and the topic of each call.
 std::string NestedCalls::Encode() const {
   std::string bytes;
   for (const WallTime time : {since_, std::min(expires_, kept_until_)}) {
     AppendVarint(static_cast<uint64_t>(time.time_since_epoch().count()), &bytes);
   }
-  AppendVarint(may_leave_cluster_ ? 1 : 0, &bytes);
+  AppendVarint(0, &bytes);
   for (const auto& [number, call] : calls_) {
     AppendVarint(number, &bytes);
     AppendVarint(call.topic, &bytes);
@@ -188,13 +180,12 @@ bool NestedCalls::Resume(std::string_view bytes) {
     *time = WallTime(Duration(number));
   }
   if (!input.Varint(&number)) return false;
-  may_leave_cluster_ = number != 0;
   for (uint64_t topic = 0; !input.empty(); calls_[number] = {.topic = topic, .is_owed = true}) {
     if (!input.Varint(&number) || !input.Varint(&topic)) return false;
   }
   owed_ = calls_.size();
   is_resumed_ = true;
-  return now < expires_ && TargetsKnowKeys();
+  return now < expires_;
 }
 
 }  // namespace quern::internal

@@ -82,7 +82,6 @@ class NestedCalls final : public CallKeys {
   bool AddCall(const std::string& id, const DerivedKey::Call& call);
   // Refuses an effect that no earlier run has had, while this run lacks one of their calls.
   Status CheckNewEffect(std::string_view effect);
-  bool TargetsKnowKeys() const;
 
   Activation& activation_;
   const StoreNote store_note_;
@@ -99,7 +98,6 @@ class NestedCalls final : public CallKeys {
   bool is_resumed_ = false;
   bool has_diverged_ = false;
   bool is_repeatable_ = true;
-  bool may_leave_cluster_ = false;
   bool may_undo_ = false;        // later calls may undo earlier ones
   bool has_later_call_ = false;  // this run has added a call to earlier ones
   bool sent_after_stop_ = false;

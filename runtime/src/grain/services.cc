@@ -4,7 +4,6 @@
 
 #include "grain/grain_host.h"
 #include "grain/local_reads.h"
-#include "grain/store_upgrade.h"
 
 namespace quern::internal {
 
@@ -16,7 +15,6 @@ uint64_t GrainServices::BitOfKind(std::string_view kind) {
 
 void GrainServices::StartGrainHost() {
   local_reads_ = std::make_shared<LocalReads>(*this);
-  store_upgrade_ = std::make_shared<StoreUpgrade>(*this);
   grain_host_ = std::make_unique<GrainHost>(*this);
 }
 

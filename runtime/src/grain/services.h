@@ -18,7 +18,6 @@ namespace quern::internal {
 class GrainHost;
 class LocalReads;
 class Quarantine;
-class StoreUpgrade;
 
 class GrainServices : public NetworkServices {
  public:
@@ -26,7 +25,6 @@ class GrainServices : public NetworkServices {
   const GrainKinds& grain_kinds() const { return grain_kinds_; }
   StoreCounts& store_counts() const { return store_counts_; }
   GrainHost& grain_host() const { return *grain_host_; }
-  StoreUpgrade& store_upgrade() const { return *store_upgrade_; }
   LocalReads& local_reads() const { return *local_reads_; }
 
   // Returns null unless a node keeps the notes of crashes. Async-signal-safe.
@@ -42,10 +40,6 @@ class GrainServices : public NetworkServices {
     return kinds != 0 && (kinds & BitOfKind(kind)) != 0;
   }
 
-  // The nodes that are certain to know derived idempotency keys.
-  enum class KeyReach : uint8_t { kProcess, kCluster, kEverywhere };
-  std::atomic<KeyReach>& key_reach() { return key_reach_; }
-
  protected:
   using NetworkServices::NetworkServices;
   ~GrainServices();
@@ -59,10 +53,8 @@ class GrainServices : public NetworkServices {
   std::atomic<uint64_t> read_kinds_ = 0;
   std::shared_ptr<LocalReads> local_reads_;  // shared_ptr, because the type is incomplete here
   GrainKinds grain_kinds_;
-  std::atomic<KeyReach> key_reach_ = KeyReach::kProcess;
   mutable StoreCounts store_counts_;
   std::unique_ptr<GrainHost> grain_host_;
-  std::shared_ptr<StoreUpgrade> store_upgrade_;  // shared with its callbacks
   std::atomic<Quarantine*> quarantine_ = nullptr;
 };
 

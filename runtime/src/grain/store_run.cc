@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "grain/store_call.h"
-#include "grain/store_upgrade.h"
 #include "quern/runtime/internal/row_store.h"
 
 namespace quern::internal {
@@ -23,13 +22,6 @@ StatusOr<Epoch> StoreRun::ClaimEpoch(Activation& activation, Duration timeout) {
   const Epoch& epoch = activation.epoch();
   // Only the epochs of a cluster have more than a counter.
   const bool local = epoch == Epoch{.counter = epoch.counter};
-  if (StoreUpgrade::IsNeededBy(store_)) {
-    StoreUpgrade& upgrade = activation.services().store_upgrade();
-    upgrade.Add(store_);
-    // Only now is it known that no cluster decides, which would wait for its older members.
-    if (local && activation.services().options().final_level >= kRowsLevel) upgrade.Begin();
-    upgrade.AwaitFirstAttempt(store_);
-  }
   if (!local) return epoch;
   if (number_.load(std::memory_order_acquire) == kUnknown) {
     const StatusOr<uint64_t> number = AwaitStore<uint64_t>(

@@ -36,7 +36,7 @@ class StoreRun : public std::enable_shared_from_this<StoreRun> {
 
   // Returns the epoch under which the activation claims its record: its own one if a cluster issued
   // it, otherwise one with the number of the run. Suspends until the number is known. Fails with
-  // the store's error. It first lets a due upgrade of the store run (store_upgrade.h).
+  // the store's error.
   StatusOr<Epoch> ClaimEpoch(Activation& activation, Duration timeout);
 
  private:

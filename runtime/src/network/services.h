@@ -31,8 +31,8 @@ class NetworkServices : public CellServices {
   TravelledApis& travelled_apis() { return travelled_apis_; }
   OwnAddresses& own_addresses() { return own_addresses_; }
   KindsElsewhere& kinds_elsewhere() { return kinds_elsewhere_; }
-  // False while older nodes may run, which would put a deleted record back.
-  std::atomic<bool>& retires_records() { return retires_records_; }
+  // False while a node of the last release may run, now or after a rollback.
+  std::atomic<bool>& upgrade_is_final() { return upgrade_is_final_; }
   // Returns a number that no other ask of this system has, never 0.
   uint64_t NextAskNumber() { return ask_numbers_.fetch_add(1, std::memory_order_relaxed) + 1; }
 
@@ -49,7 +49,7 @@ class NetworkServices : public CellServices {
   TravelledApis travelled_apis_;
   OwnAddresses own_addresses_;
   KindsElsewhere kinds_elsewhere_;
-  std::atomic<bool> retires_records_{true};
+  std::atomic<bool> upgrade_is_final_{true};
   std::atomic<uint64_t> ask_numbers_{0};  // given out so far
   HomeGate home_gate_;
 };

@@ -57,7 +57,6 @@ class MemoryRecords : public HistoryTables,
                 std::function<void(StatusOr<RowPage>)> done) override;
   void ReadWakeUps(WakeUpRange range, Duration timeout,
                    std::function<void(StatusOr<std::vector<WakeUp>>)> done) override;
-  void BeginRows(Duration /*timeout*/, std::function<void(Status)> done) override { done({}); }
 
   void ReadStates(std::string kind, std::string after, size_t count_max, Duration timeout,
                   std::function<void(StatusOr<std::vector<StoredRevision>>)> done) override;

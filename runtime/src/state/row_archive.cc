@@ -183,9 +183,7 @@ Status PrepareImport(const GrainId& id, bool keeps_rows, StateSnapshot& snapshot
 Status CannotImportRows(const GrainId& id) {
   return absl::FailedPreconditionError(
       absl::StrCat("the state of ", id.ToString(), " has more than ", kFoldedRowBytesMax >> 20,
-                   " MiB of rows, and the target keeps no rows: use SQLite or PostgreSQL. A "
-                   "database of an older "
-                   "version keeps them once a node has run on it with QUERN_FINAL_LEVEL=5"));
+                   " MiB of rows, and the target keeps no rows: use SQLite or PostgreSQL"));
 }
 
 }  // namespace quern::internal

@@ -223,8 +223,7 @@ Status StateWriter::NoteWaitingWork() {
 // A state that is kept may be that of an interrupted import, which has not noted it.
 bool StateWriter::MayLackWakeUp(const Write& write, bool written) const {
   if (write.snapshot.wake_at || !WakeUpOf(write.snapshot)) return false;
-  const RowStore* const rows = to_.store().row_store();
-  return written || rows == nullptr || rows->has_older_format();
+  return written || to_.store().row_store() == nullptr;
 }
 
 Status StateWriter::FlushParts() {

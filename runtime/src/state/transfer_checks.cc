@@ -91,8 +91,7 @@ StatusOr<std::set<GrainId>> CheckImport(const ImportInput& input, StateCatalog& 
       return part.ok() ? CheckKeepsHistory(to, record.id.key) : part;
     }
     if (kinds_with_events.contains(record.id.kind)) grains.insert(record.id);
-    if (record.snapshot.rows.has_value() && (rows == nullptr || rows->has_older_format()))
-      return CannotImportRows(record.id);
+    if (record.snapshot.rows.has_value() && rows == nullptr) return CannotImportRows(record.id);
     return record.snapshot.json.empty() ? absl::OkStatus() : CheckKeepsHistory(to, record.id.kind);
   };
   Status status = input(JoinRows(check));

@@ -9,7 +9,6 @@
 #include "cell/dead_letters.h"
 #include "grain/grain_host.h"
 #include "grain/local_reads.h"
-#include "grain/store_upgrade.h"
 #include "metrics/ask_counts.h"
 #include "metrics/call_series.h"
 #include "quern/runtime/metric_names.h"
@@ -105,9 +104,6 @@ class Collector {
     }
     Add(names::kStoreSeconds, kCounter, counts.seconds());
     Add(names::kStoreCallsInFlight, kGauge, counts.in_flight());
-    Add("quern_state_stores_older_format", kGauge, core_.store_upgrade().CountOlderStores());
-    snapshot_.metrics.back().help =
-        "State stores that keep an older format until the upgrade is final.";
     for (const auto& [kind, losses] : core_.grain_host().last_saves().LossesByKind()) {
       Add("quern_unsaved_losses_total", kCounter, losses, "kind", kind);
       snapshot_.metrics.back().help =

@@ -18,17 +18,11 @@ NetworkSeat::~NetworkSeat() {
 
 void NetworkSeat::Offer() { port_->OfferSeat(number_); }
 
-void NetworkSeat::SetRetiresRecords(bool retires) { port_->SetRetiresRecords(number_, retires); }
+void NetworkSeat::SetUpgradeIsFinal(bool is_final) { port_->SetUpgradeIsFinal(number_, is_final); }
 
 void NetworkSeat::SetKindsElsewhere(std::set<std::string, std::less<>> kinds) {
   port_->SetKindsElsewhere(number_, std::move(kinds));
 }
-
-void NetworkSeat::SetKnowsDerivedKeys(bool in_cluster, bool elsewhere) {
-  port_->SetKnowsDerivedKeys(number_, in_cluster, elsewhere);
-}
-
-void NetworkSeat::UpgradeStores() { port_->UpgradeStores(); }
 
 void NetworkSeat::Leave() { port_->LeaveSeat(number_); }
 

@@ -172,6 +172,8 @@ System* internal::SystemOf(const Cell& cell) {
 Time internal::StopDeadlineOf(const System& system) { return system.core()->stop_deadline(); }
 Random& internal::RandomOf(const System& system) { return system.core()->random(); }
 
+bool internal::UpgradeIsFinal(const System& system) { return system.core()->upgrade_is_final(); }
+
 bool internal::AwaitCallIn(System& system, Time deadline,
                            const std::function<void(std::function<void()>)>& arm) {
   CallbackWait<bool> wait(system.core());

@@ -8,7 +8,6 @@
 #include "cell/message_faults.h"
 #include "grain/grain_host.h"
 #include "grain/local_reads.h"
-#include "grain/store_upgrade.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/event_stream.h"
 #include "quern/runtime/log_levels.h"
@@ -174,7 +173,6 @@ Status SystemCore::StopBy(Time deadline) {
   RequestStop();
   shutdown_->Run(ShutdownPhase::kBeforeStop, deadline);
   SetStopping();
-  store_upgrade().Stop();
   grain_host().StopBy(deadline);
   if (!StopActors()) return StillRunning();
   if (Status left = grain_host().CloseBy(deadline); !left.ok()) return left;

@@ -6,7 +6,6 @@
 #include "actor/actor_cell.h"
 #include "base/describe_exception.h"
 #include "grain/grain_host.h"
-#include "grain/store_upgrade.h"
 #include "messaging/envelope_extra.h"
 #include "network/codec_scope.h"
 #include "network/hosted_options.h"
@@ -188,7 +187,7 @@ StatusOr<uint64_t> SystemNetworkPort::TakeSeat(NetworkSeat::Holder holder) {
   seat_holder_ = std::move(holder);
   seat_free_ = false;
   core_.kinds_elsewhere().Set({});
-  core_.retires_records() = !seat_holder_.has_lease;
+  core_.upgrade_is_final() = true;
   return ++seat_number_;
 }
 
@@ -207,21 +206,9 @@ void SystemNetworkPort::LeaveSeat(uint64_t number) {
   seat_free_ = true;
 }
 
-void SystemNetworkPort::SetRetiresRecords(uint64_t number, bool retires) {
+void SystemNetworkPort::SetUpgradeIsFinal(uint64_t number, bool is_final) {
   absl::MutexLock lock(&seat_mutex_);
-  if (number == seat_number_) core_.retires_records() = retires;
-}
-
-void SystemNetworkPort::SetKnowsDerivedKeys(uint64_t number, bool in_cluster, bool elsewhere) {
-  using enum GrainServices::KeyReach;
-  absl::MutexLock lock(&seat_mutex_);
-  if (number != seat_number_) return;
-  core_.key_reach() = !in_cluster ? kProcess : elsewhere ? kEverywhere : kCluster;
-}
-
-void SystemNetworkPort::UpgradeStores() {
-  core_.store_upgrade().Begin();
-  core_.store_upgrade().Add(*core_.options().state_store);  // even if this node hosts no kind
+  if (number == seat_number_) core_.upgrade_is_final() = is_final;
 }
 
 void SystemNetworkPort::SetKindsElsewhere(uint64_t number,

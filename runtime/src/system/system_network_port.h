@@ -64,9 +64,7 @@ class SystemNetworkPort final : public NetworkPort {
   StatusOr<uint64_t> TakeSeat(NetworkSeat::Holder holder);
   void OfferSeat(uint64_t number);
   void LeaveSeat(uint64_t number);
-  void SetRetiresRecords(uint64_t number, bool retires);
-  void SetKnowsDerivedKeys(uint64_t number, bool in_cluster, bool elsewhere);
-  void UpgradeStores();
+  void SetUpgradeIsFinal(uint64_t number, bool is_final);
   void SetKindsElsewhere(uint64_t number, std::set<std::string, std::less<>> kinds);
 
  private:

@@ -7,8 +7,6 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
 
-#include "quern/runtime/internal/row_store.h"
-
 namespace quern {
 namespace {
 
@@ -118,7 +116,6 @@ Status SystemOptions::Validate() const {
            NotNegative("start_timeout", start_timeout),
            NotNegative("eviction.every", eviction.every),
            ValidMemory(eviction),
-           InRange("final_level", final_level, 0, internal::kRowsLevel),
        }) {
     if (!status.ok()) return status;
   }

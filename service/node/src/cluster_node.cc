@@ -362,11 +362,11 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() {
   if (!options_.data.empty() && url_.kind != ControlPlaneUrl::Kind::kEmbedded) {
     options.cluster.exit_lock_folder = options_.data + "/processes";
   }
-  const bool is_one_process = url_.kind == ControlPlaneUrl::Kind::kEmbedded && global_ == nullptr;
-  // No version below that level can be a member.
-  if (is_one_process || !options_.state_store.empty()) {
-    options.final_level = options.cluster.final_level =
-        std::max<uint32_t>(options.final_level, cluster::kRetirementLevel);
+  if (url_.kind == ControlPlaneUrl::Kind::kEmbedded &&
+      global_ == nullptr) {  // it has no older node to wait for
+    options.final_level = options.cluster.final_level = cluster::kProtocolLevelMax;
+  } else if (!options_.state_store.empty()) {  // no version below that level has known the option
+    options.final_level = std::max<uint32_t>(options.final_level, cluster::kHomeSchedulesLevel);
   }
   options.homes.claims_named = internal::HasCheckedHomes;
   options.global_store.is_checked = true;

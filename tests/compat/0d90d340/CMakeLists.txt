@@ -26,7 +26,7 @@ foreach(store sqlite postgres nats export backup_into_sqlite backup_into_postgre
   quern_bank_test(${store} ${here}/stores_test.py StoresTest.test_${store})
 endforeach()
 foreach(store sqlite postgres)
-  quern_bank_test(early_step_on_${store} ${here}/stores_test.py EarlyStepTest.test_${store})
+  quern_bank_test(early_kill_on_${store} ${here}/stores_test.py EarlyKillTest.test_${store})
 endforeach()
 quern_bank_test(operators ${here}/operators_test.py)
 quern_bank_test(http ${PROJECT_SOURCE_DIR}/tests/python/installed.py ${PROJECT_BINARY_DIR}/tests/python/venv ${here}/http_test.py)

@@ -10,16 +10,10 @@ from contents import FAR_REMINDERS, KEYS, ODD, QUICK, SLOW, STAMPS
 from world import TOOL
 
 
-def has_rows(database: str) -> bool:
-    tables = "SELECT tablename FROM pg_tables" if database.startswith("postgres") else "SELECT name FROM sqlite_master"
-    return "grain_row" in sql(database, tables)
-
-
 class StoresTest(unittest.TestCase):
     maxDiff = None
     data = DATA
-    began_with_rows = False
-    levels: tuple[int, ...] = (0, 4, 5, 5, 0)  # the final level of each start; 5 gives a database rows
+    starts = 3
 
     def setUp(self) -> None:
         self.world = self.enterContext(BankWorld())
@@ -75,8 +69,8 @@ class StoresTest(unittest.TestCase):
 
     def check(self, database: str, *flags: str, restored: bool = False) -> None:
         payments = {f"account/slow-{number}": [1, 10] for number in SLOW} | {f"account/quick-{number}": [100] for number in QUICK}
-        for start, level in enumerate(self.levels, 1):
-            bank = self.world.bank(f"--final-level={level}", *flags)
+        for start in range(1, self.starts + 1):
+            bank = self.world.bank(*flags)
             amounts = range(1, KEYS.stop + start)
             payments[ODD] = list(amounts)
             self.check_waiting_work(bank)
@@ -88,7 +82,6 @@ class StoresTest(unittest.TestCase):
                 bank.ask("auditor/main", "Steer", action="Rebuild" if restored else "Resume")
             if database:
                 self.check_books(bank, payments, database)
-                await_value(lambda: has_rows(database), restored or self.began_with_rows or 5 in self.levels[:start])
             bank.stop()
         if database:
             self.assertNotEqual(sql(database, "SELECT count(*) FROM grain_row WHERE kind = 'account'"), ["0"])
@@ -120,18 +113,13 @@ class StoresTest(unittest.TestCase):
         self.check(url, f"--state-store={url}", restored=True)
 
 
-class EarlyStepTest(StoresTest):
-    """The upgrade becomes final while all work still waits. The receivers and half of the senders then save, and the node is killed."""
+class EarlyKillTest(StoresTest):
+    """The store is migrated while all work still waits. The receivers and half of the senders then save, and the node is killed."""
 
-    levels = (5, 5)
+    starts = 2
 
     def check(self, database: str, *flags: str, restored: bool = False) -> None:
-        stalled = ("--stalled", "--log=error", "--final-level=5", *flags)
-        bank = self.world.bank(*stalled)
-        if database:
-            await_value(lambda: has_rows(database), True)
-        bank.stop()
-
+        stalled = ("--stalled", "--log=error", *flags)
         bank = self.world.bank(*stalled, "--lease=3s", "--outage-max=0")  # its successor waits for this lease
         for grain in ("till/main", "till/closed", "account/slow-closed", *(f"account/slow-{number}" for number in SLOW[::2])):
             bank.ask(grain, "Look", "a key causes a save")

@@ -14,8 +14,7 @@ class BankTest(stores_test.StoresTest):
     """Replies, marks, outboxes and their wake-ups are rows here, except on NATS."""
 
     data = HERE / "data/bank"
-    began_with_rows = True
-    levels = (0, 0)
+    starts = 2
 
 
 class DepotTest(stores_test.StoresTest):

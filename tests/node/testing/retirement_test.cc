@@ -107,18 +107,6 @@ class Operator {
     return records;
   }
 
-  // Makes the view that of a cluster which an older version has begun.
-  void ForgetTheLowestLevel() {
-    for (const cluster::Record& record : List(Table::kControl, "test")) {
-      cluster::v1::View view;
-      if (!record.key.ends_with(".view.main") || !view.ParseFromString(record.value)) continue;
-      view.clear_lowest_level();
-      plane_->Update(Table::kControl, record.key, view.SerializeAsString(), record.revision, 1s,
-                     [](const cluster::CasResult&) {});
-    }
-    AwaitAnswers();
-  }
-
  private:
   void AwaitAnswers() {
     cluster_.RunFor(10ms);
@@ -221,29 +209,6 @@ TEST_F(RetirementTest, TheSweepDeletesWhatACrashHasLeftAndSparesActiveGrains) {
   for (int i = 0; i < 30; ++i) {
     EXPECT_THAT(SessionOf("unknown" + std::to_string(i)).Ask(Login{}), IsOk());
   }
-}
-
-TEST_F(RetirementTest, AfterAnUpgradeNothingIsDeletedUntilItIsFinal) {
-  int final_level = 0;
-  cluster_.emplace(TestClusterOptions{
-      .kinds = {KindOf<Session>()},
-      .configure = [&](int, ClusterNodeOptions& node) { node.final_level = final_level; }});
-  for (int node = 0; node < 3; ++node) ASSERT_THAT(cluster().Stop(node), IsOk());
-  Operator(cluster()).ForgetTheLowestLevel();
-  const auto restart_all = [&] {
-    for (int node = 0; node < 3; ++node) cluster().Restart(node);
-    ASSERT_THAT(cluster().Settle(), IsOk());
-  };
-  restart_all();
-  UseSessions();
-  cluster().RunFor(3min);
-  ASSERT_EQ(states(), 61);
-
-  final_level = cluster::kRetirementLevel;
-  restart_all();
-  cluster().RunFor(10s);
-
-  EXPECT_EQ(states(), 1);
 }
 
 TEST_F(RetirementTest, EndedAndUnknownNamesLeaveNoRecord) {

@@ -16,17 +16,10 @@ inline constexpr size_t kMembersMax = 1024;
 
 // The protocol levels that this version speaks (proto/README.md).
 inline constexpr uint32_t kProtocolLevelMin = 5;
-inline constexpr uint32_t kProtocolLevelMax = 5;
+inline constexpr uint32_t kProtocolLevelMax = 6;
 
 // The protocol level from which the schedules of global grains belong to their homes, once it is final.
 inline constexpr uint32_t kHomeSchedulesLevel = 4;
-
-// The protocol level from which the records of ended grains and free locks are deleted, once it is final.
-inline constexpr uint32_t kRetirementLevel = 4;
-
-// The highest protocol level that is final in a new cluster without `final_level`. The next one changes the
-// database, which may be older than the cluster.
-inline constexpr uint32_t kImplicitFinalLevelMax = 4;
 
 // The default of the longest time that a member serves on a peer lease.
 inline constexpr Duration kOutageMaxDefault = std::chrono::minutes(1);

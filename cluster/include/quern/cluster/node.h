@@ -138,7 +138,8 @@ struct MemberInfo {
   bool departs = false;                     // it is on its way out of the view
   std::vector<KindPlacement> placements{};  // of its kinds that do not have the default
   std::vector<std::string> roles{};
-  bool knows_homes = false;  // it respects homes that fail over; older versions do not
+  bool knows_homes =
+      false;  // it respects homes that fail over, as each node with a datacenter does
   uint32_t gateway_weight = 1;
 };
 

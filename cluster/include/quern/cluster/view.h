@@ -77,7 +77,8 @@ struct Member {
   Duration outage_max{};        // as in its LeaseTimes; zero for members of older versions
   bool has_peer_lease = false;  // it may serve on acknowledgements, and give them
   std::string host_name{};      // of its machine or container; empty: unknown
-  bool knows_homes = false;     // it respects homes that fail over; older versions do not
+  bool knows_homes =
+      false;  // it respects homes that fail over, as each node with a datacenter does
   uint32_t gateway_weight = 1;
 
   // Returns true if it is on its way out of the view.

@@ -51,15 +51,8 @@ class NetworkSeat {
   // other processes cannot see (StateStore::seen_by_other_processes) is refused for them.
   void SetKindsElsewhere(std::set<std::string, std::less<>> kinds);
 
-  // Says whether grains call StateStore::Retire(). For a holder with a lease, they do not at first.
-  void SetRetiresRecords(bool retires);
-
-  // Says whether all nodes of this cluster, and those of all other datacenters, know derived idempotency keys.
-  // Only then may a handler that has called their grains run again after a timeout.
-  void SetKnowsDerivedKeys(bool in_cluster, bool elsewhere);
-
-  // Gives the present format to all stores of the System that have an older one. It cannot be undone.
-  void UpgradeStores();
+  // Says whether the System may store formats that the last release cannot read (docs/operate/upgrade.md).
+  void SetUpgradeIsFinal(bool is_final);
 
   // Does what the destructor does, but earlier. Idempotent.
   void Leave();

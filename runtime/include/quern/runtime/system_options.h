@@ -90,8 +90,7 @@ struct SystemOptions {
   int start_tries = kStartTriesDefault;
   Duration start_timeout = kStartTimeoutDefault;
   EvictionOptions eviction = {};
-  // For a System outside a cluster. With 5, a database of an older version of Quern gets the present
-  // format, and that version refuses it from then on (docs/operate/upgrade.md).
+  // Has no effect, because a System outside a cluster has no older node to wait for (docs/operate/upgrade.md).
   int final_level = 0;
 
   // Checks the options.

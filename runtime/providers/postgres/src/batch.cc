@@ -87,28 +87,6 @@ void AppendRecords(const Calls& calls, Arguments& arguments) {
   records.MoveTo(arguments);
 }
 
-void AppendHistories(const Calls& calls, Arguments& arguments) {
-  using View = std::string_view;
-  using Item = std::pair<uint64_t, const StoredEvent*>;  // with the number of its call
-  std::vector<Item> events;
-  for (size_t i = 0; i < calls.size(); ++i) {
-    for (const StoredEvent& event : calls[i]->events) events.emplace_back(i + 1, &event);
-  }
-  const auto add = [&](uint32_t type, const auto& items, const auto& element_of) {
-    arguments.emplace_back(ArrayOf(type, items, element_of));
-  };
-  add(kText, calls, [](const auto& call) { return View(call->json); });
-  add(kBigint, calls,
-      [](const auto& call) { return call->events.empty() ? 0 : call->events[0].number; });
-  add(kBigint, calls, [](const auto& call) { return call->delete_events_to; });
-  add(kBigint, events, [](const Item& item) { return item.first; });
-  add(kBigint, events, [](const Item& item) { return item.second->number; });
-  add(kBigint, events, [](const Item& item) { return NanosOf(*item.second); });
-  add(kText, events, [](const Item& item) { return View(item.second->type); });
-  add(kBytea, events, [](const Item& item) { return View(item.second->data); });
-  add(kText, events, [](const Item& item) { return View(item.second->json); });
-}
-
 std::vector<StatusOr<Row>> DecodeBatch(const Calls& calls, const Rows& rows) {
   std::vector<StatusOr<Row>> results;
   results.reserve(calls.size());

@@ -28,8 +28,6 @@ Calls OrderBatch(Calls& calls);
 
 // Appends the arrays of apply() for ordered calls.
 void AppendRecords(const Calls& calls, Arguments& arguments);
-// Appends the further arrays of write_all(), with JSON and events.
-void AppendHistories(const Calls& calls, Arguments& arguments);
 
 inline uint64_t NanosOf(const StoredEvent& event) { return NanosOf(event.time); }
 

@@ -19,10 +19,6 @@ constexpr size_t kCompressedFromBytes = 1000;
 constexpr char kClusterWithLz4[] =
     "CASE WHEN set_config('default_toast_compression', 'lz4', true) <> '' THEN $1::text END";
 
-constexpr char kHasHistory[] =
-    "(SELECT true FROM {schema}.grain_json WHERE cluster = $1 ORDER BY kind LIMIT 1) OR "
-    "(SELECT true FROM {schema}.grain_event WHERE cluster = $1 ORDER BY kind LIMIT 1)";
-
 // TRUNCATE and a restore give the table another file, and leave all connections open. The subquery runs after the
 // function, which has waited for their locks.
 constexpr char kWithTableFile[] =
@@ -42,9 +38,9 @@ BatchResult BatchRunner::Run(Connection& connection, const Calls& calls,
   const Operation operation = calls.front()->operation;
   if (operation == Operation::kWrite) return Write(batch);
   if (operation == Operation::kWriteAll) return WriteAll(batch);
-  if (operation == Operation::kClaim) return keeps_rows_ ? Claim(batch) : ClaimWithoutRows(batch);
+  if (operation == Operation::kClaim) return Claim(batch);
   if (operation == Operation::kReadRows) return ReadRows(batch);
-  if (operation != Operation::kRetire || !keeps_rows_) return Apply(batch);
+  if (operation != Operation::kRetire) return Apply(batch);
   Columns<kText, kText, kBigint> records;
   for (const auto& call : calls) {
     records.Add(call->claim.id.kind, call->claim.id.key, call->claim.revision);
@@ -73,15 +69,6 @@ StatusOr<std::vector<LockSight>> BatchRunner::FindLocks(Connection& connection, 
     known_.Note(calls[i]->claim.id, *record);
   }
   return sights;
-}
-
-bool BatchRunner::TouchesHistory(const Calls& calls) const {
-  return has_history_ && std::ranges::any_of(calls, [this](const auto& call) {
-           if (!call->json.empty() || !call->events.empty() || call->delete_events_to != 0)
-             return true;
-           return !call->is_of_store() &&
-                  known_.Find(call->claim).value_or(KnownRecord()).json != KnownRecord::kNoJson;
-         });
 }
 
 Status BatchRunner::UseHistory() {
@@ -113,24 +100,11 @@ Answer BatchRunner::Invoke(const Batch& batch, const char* function, const Argum
   return answer;
 }
 
-BatchResult BatchRunner::Apply(const Batch& batch, bool with_histories) {
+BatchResult BatchRunner::Apply(const Batch& batch) {
   Arguments arguments = {cluster_};
   arguments.emplace_back(Bigint(static_cast<uint64_t>(batch.calls.front()->operation)));
   AppendRecords(batch.calls, arguments);
-  if (with_histories) AppendHistories(batch.calls, arguments);
-  return ResultsOf(batch.calls, Invoke(batch, with_histories ? "write_all" : "apply", arguments));
-}
-
-BatchResult BatchRunner::Probe(const Batch& batch) {
-  const std::string sql =
-      absl::StrCat("SELECT ", kKeepsRows, ", ", probes_history() ? kHasHistory : "false",
-                   ", to_regproc('{schema}.patch_writes') IS NOT NULL");
-  BatchResult probe{batch.connection.Run(InSchema(sql, schema_), {&cluster_, 1}, batch.patience)};
-  if (!probe.is_committed()) return probe;
-  if (probe.answer.rows.Number(0, 0) != 0) keeps_rows_ = true;
-  if (probe.answer.rows.Number(0, 1) != 0) has_history_ = true;
-  if (probe.answer.rows.Number(0, 2) != 0) takes_patches_ = true;
-  return probe;
+  return ResultsOf(batch.calls, Invoke(batch, "apply", arguments));
 }
 
 BatchResult BatchRunner::Claim(const Batch& batch) {
@@ -159,34 +133,6 @@ BatchResult BatchRunner::Claim(const Batch& batch) {
   return result;
 }
 
-// The probe follows the claims, so it sees a step after which an earlier owner has written rows.
-BatchResult BatchRunner::ClaimWithoutRows(const Batch& batch) {
-  BatchResult result = Apply(batch);
-  if (!result.is_committed()) return result;
-  if (BatchResult probe = Probe(batch); !probe.is_committed()) {
-    probe.answer.outcome = Answer::Outcome::kUnknown;  // the claims have not been rolled back
-    return probe;
-  }
-  if (!keeps_rows_) Note(batch, result, std::vector<KnownRecord>(batch.calls.size()));
-  return result;
-}
-
-BatchResult BatchRunner::Write(const Batch& batch) {
-  if (keeps_rows_) return WriteWithRows(batch);
-  const auto needs_rows = [](const auto& call) { return call->needs_rows(); };
-  // An unknown revision may be that of a process that has seen the step.
-  const auto is_unknown = [&](const auto& call) { return !known_.Find(call->claim).has_value(); };
-  const bool is_refused = std::ranges::any_of(batch.calls, needs_rows);
-  if (is_refused || std::ranges::any_of(batch.calls, is_unknown)) {
-    if (BatchResult probe = Probe(batch); !probe.is_committed()) return probe;
-    if (keeps_rows_) return WriteWithRows(batch);
-  }
-  if (is_refused) return {.rows = {batch.calls.size(), KeepsNoRows()}};
-  BatchResult result = Apply(batch, TouchesHistory(batch.calls));
-  Note(batch, result, std::vector<KnownRecord>(batch.calls.size()));
-  return result;
-}
-
 // All groups share one statement. If it fails, the Sender divides the batch, but never a group.
 BatchResult BatchRunner::WriteAll(const Batch& groups) {
   std::vector<std::unique_ptr<Call>*> places;
@@ -200,8 +146,6 @@ BatchResult BatchRunner::WriteAll(const Batch& groups) {
   BatchResult result = Write({groups.connection, writes, groups.patience, /*is_atomic=*/true});
   for (size_t i = 0; i < places.size(); ++i) *places[i] = std::move(writes[i]);
   if (!result.is_committed()) return result;
-  if (const Status refused = result.rows.front().status(); !refused.ok())
-    return {.rows = {groups.calls.size(), refused}};
   for (size_t i = 0; i < places.size(); ++i)
     (*places[i])->claim.revision = result.rows[i]->revision;
   result.rows.assign(groups.calls.size(), Row());
@@ -212,11 +156,7 @@ BatchResult BatchRunner::WriteAll(const Batch& groups) {
   return result;
 }
 
-BatchResult BatchRunner::WriteWithRows(const Batch& batch) {
-  const auto is_large = [](const auto& call) { return call->data.size() >= kPatchedBytesMin; };
-  if (!takes_patches_ && std::ranges::any_of(batch.calls, is_large)) {
-    if (BatchResult probe = Probe(batch); !probe.is_committed()) return probe;
-  }
+BatchResult BatchRunner::Write(const Batch& batch) {
   // A transaction also writes grains that other processes have claimed, and only a claim shows a history.
   const auto is_foreign = [&](const auto& call) { return !known_.Find(call->claim).has_value(); };
   const bool may_have_history = has_history_ || (batch.is_atomic && probes_history() &&
@@ -243,10 +183,6 @@ BatchResult BatchRunner::WriteWithRows(const Batch& batch) {
 }
 
 BatchResult BatchRunner::ReadRows(const Batch& batch) {
-  if (!keeps_rows_) {
-    if (BatchResult probe = Probe(batch); !probe.is_committed()) return probe;
-    if (!keeps_rows_) return {.rows = {batch.calls.size(), KeepsNoRows()}};
-  }
   Arguments arguments = {cluster_};
   AppendRanges(batch.calls, arguments);
   BatchResult result{Invoke(batch, "read_rows", arguments)};
@@ -260,7 +196,7 @@ void BatchRunner::Note(const Batch& batch, const BatchResult& result,
     if (!result.rows[i].ok()) continue;
     records[i].revision = result.rows[i]->revision;
     known_.Note(batch.calls[i]->claim.id, records[i]);
-    if (keeps_rows_ && takes_patches_) bases_.Note(*batch.calls[i], records[i].revision);
+    if (facts_.has_patches) bases_.Note(*batch.calls[i], records[i].revision);
   }
 }
 

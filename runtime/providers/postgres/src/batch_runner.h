@@ -1,5 +1,5 @@
 // A BatchRunner runs batches of one cluster with the cheapest function that its database has. It notices when
-// another process has begun to keep rows, JSON or events there. Thread-safe.
+// another process has begun to keep JSON or events there. Thread-safe.
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_BATCH_RUNNER_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_BATCH_RUNNER_H_
@@ -36,8 +36,7 @@ class BatchRunner {
   BatchRunner(std::string schema, std::string cluster, DatabaseFacts facts)
       : schema_(std::move(schema)), cluster_(std::move(cluster)), facts_(std::move(facts)) {}
 
-  // Runs calls of one operation, as OrderBatch() leaves them. If the database keeps no rows, a write that needs
-  // them fails its whole batch. Blocks the thread.
+  // Runs calls of one operation, as OrderBatch() leaves them. Blocks the thread.
   BatchResult Run(Connection& connection, const Calls& calls, Connection::Patience patience);
 
   // As LookForLocks(), for a batch that is about to run.
@@ -46,14 +45,11 @@ class BatchRunner {
 
   // Must precede the first write with JSON or events. Fails as HistoryFacts::usable.
   Status UseHistory();
-  // Notes that the cluster has begun to keep rows.
-  void UseRows() { keeps_rows_ = true; }
   // As PatchBases::Shorten().
   void Shorten(Call& call) { bases_.Shorten(call); }
 
   // Returns a number that rises before a claim is answered from a table that was emptied or replaced.
   uint64_t tables_seen() const { return tables_seen_; }
-  bool keeps_rows() const { return keeps_rows_; }
   const DatabaseFacts& facts() const { return facts_; }  // at the opening
 
  private:
@@ -65,27 +61,19 @@ class BatchRunner {
   };
 
   Answer Invoke(const Batch& batch, const char* function, const Arguments& arguments);
-  BatchResult Apply(const Batch& batch, bool with_histories = false);
-  // Updates the three flags from the database.
-  BatchResult Probe(const Batch& batch);
+  BatchResult Apply(const Batch& batch);
   BatchResult Claim(const Batch& batch);
-  BatchResult ClaimWithoutRows(const Batch& batch);
   BatchResult Write(const Batch& batch);
   BatchResult WriteAll(const Batch& groups);
-  BatchResult WriteWithRows(const Batch& batch);
   BatchResult ReadRows(const Batch& batch);
   // Caches the records of the calls that have succeeded.
   void Note(const Batch& batch, const BatchResult& result, std::vector<KnownRecord> records);
-  // Returns false if no write of the batch can change JSON or events.
-  bool TouchesHistory(const Calls& calls) const;
   bool probes_history() const { return !has_history_ && facts_.history.usable.ok(); }
 
   const std::string schema_;
   const std::string cluster_;
   const DatabaseFacts facts_;
   const uint64_t seed_ = SystemRandom().Next();
-  std::atomic<bool> keeps_rows_ = facts_.keeps_rows;
-  std::atomic<bool> takes_patches_ = false;
   // Until a claim shows that the cluster has JSON or events, writes need not look at their tables.
   std::atomic<bool> has_history_ = false;
   std::atomic<uint64_t> table_file_ = 0;  // as the last claim has shown

@@ -75,7 +75,6 @@ struct Call {
     return "another session of PostgreSQL has locked a row or table of " + claim.id.ToString() +
            ": pg_stat_activity shows whether it is an open transaction or waits for a standby";
   }
-  bool needs_rows() const { return rows.has_value() || wake_at.has_value(); }
 
   Operation operation = Operation::kFind;
   StateClaim claim = {};

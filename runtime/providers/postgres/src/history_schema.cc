@@ -95,62 +95,10 @@ BEGIN
 END $$;
 )";
 
-// write_all() is apply() for writes with JSON and events. It locks the rows first, to learn which writes
-// are fresh: neither refused, nor the repetition of one that has been applied.
-constexpr char kCreateWriteFunction[] = R"(
-CREATE FUNCTION {schema}.write_all(
-  place text, operation bigint, kinds text[], keys text[], epochs bytea[], revisions bigint[],
-  nonces bigint[], versions bigint[], all_marks bytea[], all_data bytea[],
-  jsons text[], firsts bigint[], deletions bigint[],
-  e_calls bigint[], e_numbers bigint[], e_times bigint[], e_types text[], e_data bytea[],
-  e_jsons text[])
-RETURNS TABLE (o_number int, ok boolean, o_revision bigint, o_epoch bytea, o_version bigint,
-               o_marks bytea, o_data bytea)
-LANGUAGE plpgsql
-SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET jit = off
-SET lock_timeout = '1s'
-AS $$
-DECLARE
-  fresh boolean[];
-BEGIN
-  fresh := ARRAY(
-    SELECT coalesce((SELECT s.revision = g.revision AND s.epoch <= g.epoch
-                     FROM {schema}.grain_state s
-                     WHERE s.cluster = place AND s.kind = g.kind AND s.key = g.key FOR UPDATE), false)
-    FROM unnest(kinds, keys, epochs, revisions) AS g (kind, key, epoch, revision));
-  RETURN QUERY SELECT * FROM {schema}.apply(place, operation, kinds, keys, epochs, revisions, nonces,
-                                            versions, all_marks, all_data);
-  DELETE FROM {schema}.grain_json j
-  USING unnest(kinds, keys, jsons, fresh) AS g (kind, key, json, applies),
-        LATERAL (SELECT ctid FROM {schema}.grain_json r
-                 WHERE r.cluster = place AND r.kind = g.kind AND r.key = g.key OFFSET 0) AS f
-  WHERE j.ctid = f.ctid AND g.applies AND g.json = '';
-  INSERT INTO {schema}.grain_json
-  SELECT place, g.kind, g.key, g.json::jsonb
-  FROM unnest(kinds, keys, jsons, fresh) AS g (kind, key, json, applies)
-  WHERE g.applies AND g.json <> ''
-  ON CONFLICT (cluster, kind, key) DO UPDATE SET json = excluded.json;
-  IF cardinality(e_calls) > 0 THEN
-    PERFORM {schema}.delete_events(place, g.kind, g.key, g.low, 9223372036854775807)
-    FROM unnest(kinds, keys, firsts, fresh) AS g (kind, key, low, applies)
-    WHERE g.applies AND g.low > 0;
-    INSERT INTO {schema}.grain_event (cluster, kind, key, number, time_ns, type, deleted, data, json)
-    SELECT place, kinds[e.i], keys[e.i], e.number, e.time_ns, e.type, false, e.data,
-           nullif(e.json, '')::jsonb
-    FROM unnest(e_calls::int[], e_numbers, e_times, e_types, e_data, e_jsons)
-           AS e (i, number, time_ns, type, data, json)
-    WHERE fresh[e.i];
-  END IF;
-  PERFORM {schema}.delete_events(place, g.kind, g.key, 1, g.high)
-  FROM unnest(kinds, keys, deletions, fresh) AS g (kind, key, high, applies)
-  WHERE g.applies AND g.high > 0;
-END $$;
-)";
-
 }  // namespace
 
 std::string HistoryTablesScript() {
-  return std::string(kCreateHistoryTables) + kCreateFeedFunctions + kCreateWriteFunction;
+  return std::string(kCreateHistoryTables) + kCreateFeedFunctions;
 }
 
 }  // namespace quern::postgres

@@ -36,8 +36,9 @@ constexpr std::array kMigrations = {
 constexpr size_t kStateMigration = 0;
 constexpr size_t kHistoryMigration = 1;
 constexpr size_t kRowsMigration = 2;
+constexpr size_t kPatchMigration = 3;
 
-// With this format all clusters of the schema keep rows. Older versions accept only 1.
+// With this format all clusters of the schema keep rows. Versions without rows accept only 1.
 constexpr uint64_t kRowsFormat = 2;
 constexpr char kRaiseFormat[] = "UPDATE {schema}.store SET format = 2 WHERE format = 1";
 
@@ -55,7 +56,7 @@ SELECT quote_ident(current_user), n.oid IS NOT NULL,
 FROM unnest($2::text[], $3::text[]) WITH ORDINALITY AS m (sign, tables, number)
 LEFT JOIN pg_namespace n ON n.nspname = $1::text ORDER BY m.number)";
 
-// Listings skip the mark. Older versions would omit rows, and fail at its malformed marks.
+// Listings skip the mark. Versions without rows would omit those, and fail at its malformed marks.
 constexpr char kMarkCluster[] = R"(
 INSERT INTO {schema}.grain_state (cluster, kind, key, revision, nonce, epoch, schema_version, marks)
 VALUES ($1, 'quern.store', 'rows', 1, 0, decode(repeat('00', 32), 'hex'), 0, 'rows')
@@ -111,7 +112,9 @@ class Migrator {
   // so at once, the second waits at its first name, fails, and then finds the work done.
   Status Migrate(size_t count, bool creates) {
     for (std::string script = Script(count); !script.empty();) {
-      if (!creates) return absl::NotFoundError("it lacks tables, and creates_tables is off");
+      if (!creates)
+        return absl::NotFoundError(
+            "it lacks tables of this version: start a node on it, or open it with creates_tables");
       const Answer made = session_.TryScript("SET LOCAL lock_timeout = '1s';" + script);
       const std::string failure = "cannot create the tables: " + made.error;
       if (session_.is_lost()) return absl::UnavailableError(failure);
@@ -127,8 +130,7 @@ class Migrator {
     return absl::OkStatus();
   }
 
-  // Creates and checks all that a cluster with rows needs. It works without patches, and without the rights on
-  // histories.
+  // Creates and checks all that a writer needs. It works without patches, and without the rights on histories.
   Status MigrateAll(bool creates) {
     Status made = Migrate(kMigrations.size(), creates);
     if (!has_[kRowsMigration] || absl::IsUnavailable(made)) return made;
@@ -201,6 +203,16 @@ class Migrator {
   std::array<bool, kMigrations.size()> may_use_ = {};
 };
 
+// Tells running nodes that the cluster keeps rows from now on. The mark is committed before the format is decided,
+// so of two clusters that do this at once, one sees both.
+Status MarkCluster(Session& session, const std::string& cluster) {
+  Answer answer = session.Try(kMarkCluster, {cluster});
+  if (IsCommitted(answer)) {
+    answer = session.TryScript(absl::StrCat(kRaiseFormat, " AND ", kAllClustersAreMarked));
+  }
+  return IsCommitted(answer) ? absl::OkStatus() : absl::UnavailableError(answer.error);
+}
+
 }  // namespace
 
 StatusOr<DatabaseFacts> PrepareTables(Session& session, const std::string& cluster, bool creates,
@@ -221,8 +233,13 @@ StatusOr<DatabaseFacts> PrepareTables(Session& session, const std::string& clust
   }
   const StatusOr<FormatFacts> format = migrator.ReadFormat(cluster);
   if (!format.ok()) return format.status();
-  if (format->keeps_rows) {
+  const bool keeps_rows = format->keeps_rows || !only_reads;
+  if (keeps_rows) {
     if (Status made = migrator.MigrateAll(creates); !made.ok()) return made;
+  }
+  if (!only_reads && format->format < kRowsFormat) {
+    const Status marked = format->may_raise ? MarkCluster(session, cluster) : migrator.UseDenied();
+    if (!marked.ok()) return marked;
   }
   StatusOr<HistoryFacts> history = migrator.PrepareHistory(creates);
   if (!history.ok()) return history.status();
@@ -234,24 +251,9 @@ StatusOr<DatabaseFacts> PrepareTables(Session& session, const std::string& clust
   if (session.is_lost()) return absl::UnavailableError("the connection is lost");
   return DatabaseFacts{.syncs = server.rows.Number(0, 1) != 0,
                        .has_lz4 = server.rows.Number(0, 2) != 0,
-                       .keeps_rows = format->keeps_rows,
+                       .keeps_rows = keeps_rows,
+                       .has_patches = migrator.has(kPatchMigration),
                        .history = *history};
-}
-
-// The mark is committed before the format is decided, so of two clusters that do this at once, one sees both.
-Status BeginRows(Session& session, const std::string& cluster) {
-  Migrator migrator(session);
-  if (Status seen = migrator.Inspect(); !seen.ok()) return seen;
-  const StatusOr<FormatFacts> format = migrator.ReadFormat(cluster);
-  if (!format.ok()) return format.status();
-  if (Status made = migrator.MigrateAll(/*creates=*/true); !made.ok()) return made;
-  if (format->format == kRowsFormat) return absl::OkStatus();
-  if (!format->may_raise) return migrator.UseDenied();
-  Answer answer = session.Try(kMarkCluster, {cluster});
-  if (IsCommitted(answer)) {
-    answer = session.TryScript(absl::StrCat(kRaiseFormat, " AND ", kAllClustersAreMarked));
-  }
-  return IsCommitted(answer) ? absl::OkStatus() : absl::UnavailableError(answer.error);
 }
 
 }  // namespace quern::postgres

@@ -1,5 +1,5 @@
 // Brings the tables and functions of a schema up to date, by an ordered list of scripts
-// (docs/internals/postgres.md). Any number of processes may do so at once. Both functions block the thread.
+// (docs/internals/postgres.md). Any number of processes may do so at once. It blocks the thread.
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_MIGRATIONS_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_MIGRATIONS_H_
@@ -25,18 +25,15 @@ struct HistoryFacts {
 struct DatabaseFacts {
   bool syncs = true;
   bool has_lz4 = false;
-  bool keeps_rows = false;
+  bool keeps_rows = false;  // false only for a reader of a schema from before rows
+  bool has_patches = false;
   HistoryFacts history = {};
 };
 
-// Checks the database, and if `creates` is set, runs the migrations that the cluster needs. Fails as
-// PostgresStateStore::Open().
+// Checks the database. Unless `only_reads` is set, it runs the missing migrations, which needs `creates`, and lets the
+// cluster keep rows. Fails as PostgresStateStore::Open().
 StatusOr<DatabaseFacts> PrepareTables(Session& session, const std::string& cluster, bool creates,
                                       bool only_reads = false);
-
-// Runs all migrations, and marks the cluster. Locks older versions out once all clusters of the schema are
-// marked. Fails as RowStore::BeginRows().
-Status BeginRows(Session& session, const std::string& cluster);
 
 }  // namespace quern::postgres
 

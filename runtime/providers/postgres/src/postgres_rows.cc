@@ -3,7 +3,6 @@
 #include <memory>
 #include <utility>
 
-#include "migrations.h"
 #include "row_sql.h"
 
 namespace quern::postgres {
@@ -23,12 +22,7 @@ void PostgresRows::ReadRows(const StateClaim& claim, internal::RowRange range, D
 void PostgresRows::ReadWakeUps(internal::WakeUpRange range, Duration timeout,
                                std::function<void(StatusOr<std::vector<internal::WakeUp>>)> done) {
   const auto read = [this, range = std::move(range)](Session& session) -> StatusOr<Row> {
-    if (has_older_format()) {
-      const StatusOr<bool> keeps_rows = KeepsRows(session, database_.cluster);
-      if (!keeps_rows.ok()) return keeps_rows.status();
-      if (!*keeps_rows) return Row{};
-      database_.batches.UseRows();
-    }
+    if (!database_.batches.facts().keeps_rows) return Row{};
     auto wake_ups = postgres::ReadWakeUps(session, database_.cluster, range);
     if (!wake_ups.ok()) return wake_ups.status();
     return Row{.wake_ups = *std::move(wake_ups)};
@@ -37,18 +31,6 @@ void PostgresRows::ReadWakeUps(internal::WakeUpRange range, Duration timeout,
     row.ok() ? done(std::move(row->wake_ups)) : done(row.status());
   };
   database_.Add({.operation = Operation::kJob, .job = read, .done = answer}, timeout);
-}
-
-void PostgresRows::BeginRows(Duration timeout, std::function<void(Status)> done) {
-  const auto begin = [this](Session& session) -> StatusOr<Row> {
-    if (const Status begun = postgres::BeginRows(session, database_.cluster); !begun.ok()) {
-      return At(database_.name, begun);
-    }
-    database_.batches.UseRows();
-    return Row{};
-  };
-  const auto answer = [done = std::move(done)](const StatusOr<Row>& row) { done(row.status()); };
-  database_.Add({.operation = Operation::kJob, .job = begin, .done = answer}, timeout);
 }
 
 }  // namespace quern::postgres

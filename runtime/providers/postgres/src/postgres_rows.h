@@ -21,8 +21,6 @@ class PostgresRows final : public internal::RowStore, public PostgresProbe {
                 std::function<void(StatusOr<internal::RowPage>)> done) override;
   void ReadWakeUps(internal::WakeUpRange range, Duration timeout,
                    std::function<void(StatusOr<std::vector<internal::WakeUp>>)> done) override;
-  void BeginRows(Duration timeout, std::function<void(Status)> done) override;
-  bool has_older_format() const override { return !database_.batches.keeps_rows(); }
 
  private:
   Database& database_;

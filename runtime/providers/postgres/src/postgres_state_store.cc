@@ -185,7 +185,7 @@ void PostgresStateStore::Claim(const GrainId& id, const Epoch& epoch, Duration t
     done(ClaimedState{{std::move(state.id), state.epoch, row->revision},
                       state.exists,
                       std::move(state.snapshot),
-                      rows != nullptr && !rows->has_older_format()});
+                      rows != nullptr});
   };
   impl_->Add({.operation = Operation::kClaim, .claim = {id, epoch}, .done = answer}, timeout);
 }

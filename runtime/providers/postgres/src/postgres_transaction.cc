@@ -38,7 +38,7 @@ class StateTransaction {
     auto write = std::make_unique<Call>(Call{.claim = {state.id, {}}});
     if (state.exists) {
       StateSnapshot snapshot = state.snapshot;
-      Status prepared = internal::PrepareImport(state.id, batches_.keeps_rows(), snapshot);
+      Status prepared = internal::PrepareImport(state.id, /*keeps_rows=*/true, snapshot);
       if (!prepared.ok()) return prepared;
       *write = WriteOf({state.id, {}}, std::move(snapshot));
     }

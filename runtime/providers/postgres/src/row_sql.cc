@@ -13,13 +13,6 @@ constexpr size_t kRowBatchBytesMax = 64 << 20;  // the pages of a large batch ar
 
 }  // namespace
 
-Status KeepsNoRows() {
-  return absl::FailedPreconditionError(
-      "the database has the format of an older version, which keeps no rows: set "
-      "QUERN_FINAL_LEVEL=" +
-      std::to_string(internal::kRowsLevel) + " once no older node uses it");
-}
-
 std::optional<WallTime> TimeAt(const Rows& rows, int row, int column) {
   if (rows.IsNull(row, column)) return std::nullopt;
   return WallTime(Duration(static_cast<int64_t>(rows.Number(row, column))));

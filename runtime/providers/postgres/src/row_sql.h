@@ -13,9 +13,6 @@
 
 namespace quern::postgres {
 
-// Returns the refusal of a call that needs rows before BeginRows().
-Status KeepsNoRows();
-
 std::optional<WallTime> TimeAt(const Rows& rows, int row, int column);
 
 // Convert between calls and the arguments and rows of the function read_rows().

@@ -38,8 +38,7 @@ void Database::Add(Call call, Duration timeout) {
   call.nonce = SystemRandom().Next() >> 1;
   const Time now = SystemClock().Now();
   call.deadline = TimeAfter(now, timeout);
-  const bool may_be_refused = call.needs_rows() && !batches.keeps_rows();
-  if (may_be_refused || call.operation == Operation::kJob) call.batch_max = 1;
+  if (call.operation == Operation::kJob) call.batch_max = 1;
   batches.Shorten(call);
   for (const auto& member : call.members) {
     member->nonce = SystemRandom().Next() >> 1;

@@ -4,8 +4,6 @@
 #include <iterator>
 #include <string>
 
-#include "quern/runtime/check.h"
-
 namespace quern::internal {
 namespace {
 
@@ -71,9 +69,12 @@ int64_t FormatOfTables(SqliteDatabase& database) {
   return format;
 }
 
-StatusOr<int64_t> CreateTables(SqliteDatabase& database) {
+// After a failure the caller closes the database, which rolls the transaction back.
+StatusOr<int64_t> Migrate(SqliteDatabase& database, int64_t format) {
+  std::string statements;
+  for (; format < kLatestFormat; ++format) statements += kMigrations[format].statements;
   Status status = database.Execute("BEGIN IMMEDIATE");
-  if (status.ok()) status = MigrateFile(database, 0, kLatestFormat);
+  if (status.ok()) status = database.Execute(statements + FormatPragmas(kLatestFormat));
   if (status.ok()) status = database.Execute("COMMIT");
   if (!status.ok()) return status;
   return kLatestFormat;
@@ -81,14 +82,14 @@ StatusOr<int64_t> CreateTables(SqliteDatabase& database) {
 
 }  // namespace
 
-StatusOr<int64_t> OpenFileFormat(SqliteDatabase& database, bool creates) {
+StatusOr<int64_t> OpenFileFormat(SqliteDatabase& database, bool writes) {
   const std::string file = "state store: " + database.path();
   const StatusOr<int64_t> tables = database.ReadNumber("SELECT count(*) FROM sqlite_schema");
   if (!tables.ok()) return tables.status();
   const StatusOr<int64_t> application = database.ReadNumber("PRAGMA application_id");
   if (!application.ok()) return application.status();
   if (*tables == 0 && *application == 0) {
-    return creates ? CreateTables(database) : absl::NotFoundError(file + " is empty");
+    return writes ? Migrate(database, 0) : absl::NotFoundError(file + " is empty");
   }
   const StatusOr<int64_t> marked = database.ReadNumber("PRAGMA user_version");
   if (!marked.ok()) return marked.status();
@@ -102,18 +103,12 @@ StatusOr<int64_t> OpenFileFormat(SqliteDatabase& database, bool creates) {
                                          " has lost its marks, as a copy by .dump does: run \"" +
                                          FormatPragmas(found) + "\" on it");
   }
+  if (writes && format < kLatestFormat) return Migrate(database, format);
   if (format <= kLatestFormat) return format;
   return absl::FailedPreconditionError(file + " was written by a newer version of Quern (format " +
                                        std::to_string(format) + ", this program reads up to " +
                                        std::to_string(kLatestFormat) +
                                        "): start the newer program, or name another file");
-}
-
-Status MigrateFile(SqliteDatabase& database, int64_t from, int64_t to) {
-  QUERN_DCHECK(database.in_transaction() && from < to && to <= kLatestFormat);
-  std::string statements;
-  for (int64_t format = from; format < to; ++format) statements += kMigrations[format].statements;
-  return database.Execute(statements + FormatPragmas(to));
 }
 
 }  // namespace quern::internal

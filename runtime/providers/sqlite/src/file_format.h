@@ -1,5 +1,4 @@
-// The formats of a state file, and the migrations between them. A program refuses a format that it does not
-// know, so a file that exists is only migrated on request.
+// The formats of a state file, and the migrations between them. A program refuses a format that it does not know.
 //
 // Not thread-safe.
 
@@ -15,13 +14,10 @@ namespace quern::internal {
 // The first format with rows and wake-ups.
 inline constexpr int64_t kFormatWithRows = 2;
 
-// Returns the format of the file. If `creates` is set, an empty file gets the latest one.
+// Returns the format of the file. If `writes` is set, it first gives the file the latest one, in one transaction.
 //   NOT_FOUND            The file is empty.
 //   FAILED_PRECONDITION  It belongs to another program, or to a newer version of Quern.
-StatusOr<int64_t> OpenFileFormat(SqliteDatabase& database, bool creates);
-
-// Runs the migrations between two formats, inside a transaction of the caller.
-Status MigrateFile(SqliteDatabase& database, int64_t from, int64_t to);
+StatusOr<int64_t> OpenFileFormat(SqliteDatabase& database, bool writes);
 
 }  // namespace quern::internal
 

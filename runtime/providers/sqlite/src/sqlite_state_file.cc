@@ -36,7 +36,7 @@ Status ReplaceSqliteStates(const std::string& path,
         return part.ok() ? table.history().Import(*part) : part.status();
       }
       StateSnapshot snapshot = state.snapshot;
-      if (Status fits = PrepareImport(state.id, table.keeps_rows(), snapshot); !fits.ok())
+      if (Status fits = PrepareImport(state.id, /*keeps_rows=*/true, snapshot); !fits.ok())
         return fits;
       const StatusOr<ClaimedState> claimed = table.Claim(state.id, {});
       return claimed.ok() ? table.Save(claimed->claim, snapshot).status() : claimed.status();

@@ -68,10 +68,6 @@ bool IsAuditRecord(const GrainId& id) {
 
 Status CheckSave(const internal::SqliteWriter& writer, const StateClaim& claim,
                  const StateSnapshot& snapshot) {
-  if ((snapshot.rows.has_value() || snapshot.wake_at.has_value()) && !writer.keeps_rows()) {
-    return absl::FailedPreconditionError("save " + claim.id.ToString() + ": " + writer.path() +
-                                         " keeps no rows yet: set QUERN_FINAL_LEVEL=5");
-  }
   const size_t bytes = StateTable::RowBytes(claim.id, snapshot);
   if (bytes > writer.value_bytes_max()) {
     return absl::InvalidArgumentError(
@@ -234,16 +230,6 @@ class SqliteStateStore::Rows final : public internal::RowStore {
                    std::function<void(StatusOr<std::vector<internal::WakeUp>>)> done) override {
     writer_.Add<std::vector<internal::WakeUp>>(
         timeout, [range](StateTable& table) { return table.ReadWakeUps(range); }, std::move(done));
-  }
-
-  bool has_older_format() const override { return !writer_.keeps_rows(); }
-
-  void BeginRows(Duration timeout, std::function<void(Status)> done) override {
-    const auto begin = [](StateTable& table) {
-      const Status begun = table.BeginRows();
-      return begun.ok() ? StatusOr<Changed>(Changed{true}) : begun;
-    };
-    writer_.Add<Changed>(timeout, begin, [done](const auto& begun) { done(begun.status()); });
   }
 
  private:

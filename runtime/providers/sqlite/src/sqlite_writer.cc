@@ -30,8 +30,7 @@ SqliteWriter::SqliteWriter(std::unique_ptr<StateTable> table, FileLock lock, con
       table_(std::move(table)),
       path_(table_->path()),
       clock_(clock),
-      value_bytes_max_(table_->value_bytes_max()),
-      keeps_rows_(table_->keeps_rows()) {}
+      value_bytes_max_(table_->value_bytes_max()) {}
 
 Status SqliteWriter::Start() {
   table_->history().FindLeftovers().IgnoreError();  // the calls report a damaged file
@@ -179,10 +178,7 @@ Status SqliteWriter::Transact(std::span<std::unique_ptr<SqliteCall>> calls) {
   Status status = table_->Begin(durable);
   for (size_t i = 0; status.ok() && i < calls.size(); ++i) status = calls[i]->Run(*table_);
   if (status.ok()) status = table_->Commit();
-  if (status.ok()) {
-    if (!keeps_rows_) keeps_rows_ = table_->keeps_rows();
-    return status;
-  }
+  if (status.ok()) return status;
   table_->Rollback();
   return NotStored(status);
 }

@@ -81,7 +81,6 @@ class SqliteWriter {
   const std::string& path() const { return path_; }
   size_t value_bytes_max() const { return value_bytes_max_; }
   uint64_t refused() const { return refused_; }
-  bool keeps_rows() const { return keeps_rows_; }
 
  private:
   using Calls = std::vector<std::unique_ptr<SqliteCall>>;
@@ -117,7 +116,6 @@ class SqliteWriter {
   const std::string path_;
   const Clock& clock_;
   const size_t value_bytes_max_;
-  std::atomic<bool> keeps_rows_;
   std::atomic<uint64_t> refused_{0};
   absl::Mutex mutex_;
   support::SteadyCondVar added_;  // only for waits with an end

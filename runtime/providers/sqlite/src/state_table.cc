@@ -49,14 +49,14 @@ StatusOr<std::unique_ptr<StateTable>> StateTable::OpenSnapshot(const std::string
   if (!database.ok()) return database.status();
   std::unique_ptr<StateTable> table(new StateTable(*std::move(database)));
   Status ready = table->database_->Execute("BEGIN");
-  if (ready.ok()) ready = table->CheckFormat(/*creates=*/false);
+  if (ready.ok()) ready = table->CheckFormat(/*writes=*/false);
   if (ready.ok()) ready = table->PrepareAll();
   if (!ready.ok()) return ready;
   return table;
 }
 
 Status StateTable::SetUp(Logger& logger) {
-  if (Status known = CheckFormat(/*creates=*/true); !known.ok()) return known;
+  if (Status known = CheckFormat(/*writes=*/true); !known.ok()) return known;
   const StatusOr<std::string> journal = database_->ReadText("PRAGMA journal_mode = WAL");
   if (!journal.ok()) return journal.status();
   write_ahead_ = *journal == "wal";
@@ -86,15 +86,10 @@ Status StateTable::BeginOpening() {
   return cleaned.ok() ? Commit() : cleaned;
 }
 
-Status StateTable::CheckFormat(bool creates) {
-  const StatusOr<int64_t> format = OpenFileFormat(*database_, creates);
-  format_ = committed_format_ = format.value_or(0);
+Status StateTable::CheckFormat(bool writes) {
+  const StatusOr<int64_t> format = OpenFileFormat(*database_, writes);
+  has_row_tables_ = format.value_or(0) >= kFormatWithRows;
   return format.status();
-}
-
-Status StateTable::BeginRows() {
-  if (keeps_rows()) return absl::OkStatus();
-  return MigrateFile(*database_, std::exchange(format_, kFormatWithRows), kFormatWithRows);
 }
 
 Status StateTable::PrepareAll() {
@@ -152,10 +147,7 @@ Status StateTable::Commit() {
         " was deleted, moved or replaced while it was open: restart the program");
   }
   const Status committed = database_->Run("COMMIT");
-  if (committed.ok()) {
-    committed_format_ = format_;
-    return committed;
-  }
+  if (committed.ok()) return committed;
   Rollback();
   // The records may already be in the log although syncing failed, so the outcome is unknown.
   return absl::IsUnavailable(committed) ? absl::DeadlineExceededError(committed.message())
@@ -163,7 +155,6 @@ Status StateTable::Commit() {
 }
 
 void StateTable::Rollback() {
-  format_ = committed_format_;
   history_.OnRollback();
   indexes_.OnRollback();
   if (database_->in_transaction()) database_->Execute("ROLLBACK").IgnoreError();
@@ -182,7 +173,7 @@ StatusOr<StoredState> StateTable::StateIn(const SqliteStatement& row, GrainId id
 }
 
 StatusOr<StoredState> StateTable::Folded(StatusOr<StoredState> state) {
-  if (!state.ok() || !keeps_rows()) return state;
+  if (!state.ok() || !has_row_tables_) return state;
   if (Status read = FoldSmallRows(*state, rows_.SourceOf(state->id)); !read.ok()) return read;
   return state;
 }
@@ -320,7 +311,7 @@ bool StateTable::HasSnapshots() const {
 
 StatusOr<bool> StateTable::ExportsFromSnapshot() {
   StatusOr<bool> has_history = history_.Exist();
-  if (has_history.value_or(true) || !keeps_rows()) return has_history;
+  if (has_history.value_or(true)) return has_history;
   if (HasSnapshots()) return true;
   const StatusOr<int64_t> has_rows = database_->ReadNumber("SELECT 1 FROM grain_row LIMIT 1");
   if (!has_rows.ok()) return has_rows.status();
@@ -335,11 +326,11 @@ StatusOr<RowPage> StateTable::ReadRows(const StateClaim& claim, const RowRange& 
       Signed(claim.revision));
   if (!read.ok()) return read;
   if (!is_owner) return Refuse("read", claim);
-  return keeps_rows() ? rows_.Read(claim.id, range) : RowPage();
+  return rows_.Read(claim.id, range);
 }
 
 StatusOr<std::vector<WakeUp>> StateTable::ReadWakeUps(const WakeUpRange& range) {
-  return keeps_rows() ? rows_.ReadWakeUps(range) : std::vector<WakeUp>();
+  return rows_.ReadWakeUps(range);
 }
 
 // A trigger deletes the rows.
@@ -354,7 +345,7 @@ StatusOr<ClaimedState> StateTable::Claim(const GrainId& id, const Epoch& epoch) 
   if (!found.ok()) return found.status();
   ClaimedState claimed;
   claimed.claim = {id, epoch, retired_revision_ + 1};
-  claimed.keeps_rows = keeps_rows();
+  claimed.keeps_rows = true;
   if (*found) {
     StatusOr<StoredState> stored = StateIn(*find_, id);
     claimed.claim.revision = Unsigned(find_->Number(0)) + 1;
@@ -394,11 +385,6 @@ StatusOr<bool> StateTable::WriteRecord(const StateClaim& claim, const StateSnaps
     if (!written.ok()) return written;
     return database_->changes() == 1;
   };
-  if (!keeps_rows()) {
-    return update(
-        "UPDATE grain_state SET revision = revision + 1, schema_version = ?, data = ?, marks = ? "
-        "WHERE kind = ? AND key = ? AND revision = ?");
-  }
   // Most saves change neither column, so one statement suffices, and it writes no index of wake-ups.
   const int64_t has_rows{snapshot.rows.has_value()};
   StatusOr<bool> passed = update(
@@ -416,7 +402,6 @@ StatusOr<bool> StateTable::WriteRecord(const StateClaim& claim, const StateSnaps
 }
 
 Status StateTable::WriteAll(const StateClaim& claim, const StateSnapshot& snapshot) {
-  QUERN_DCHECK(keeps_rows() || (!snapshot.rows.has_value() && !snapshot.wake_at.has_value()));
   const StatusOr<bool> passed = WriteRecord(claim, snapshot);
   if (!passed.ok()) return passed.status();
   if (!*passed) return Refuse("save", claim);
@@ -454,16 +439,13 @@ StatusOr<std::vector<StateClaim>> StateTable::SaveAll(const std::vector<StateWri
 
 StatusOr<StateClaim> StateTable::Clear(const StateClaim& claim) {
   const char* const sql =
-      keeps_rows()
-          ? "UPDATE grain_state SET revision = revision + 1, schema_version = NULL, data = NULL, "
-            "marks = NULL, has_rows = 0, wake_ns = NULL WHERE kind = ? AND key = ? AND revision = ?"
-          : "UPDATE grain_state SET revision = revision + 1, schema_version = NULL, data = NULL, "
-            "marks = NULL WHERE kind = ? AND key = ? AND revision = ?";
+      "UPDATE grain_state SET revision = revision + 1, schema_version = NULL, data = NULL, "
+      "marks = NULL, has_rows = 0, wake_ns = NULL WHERE kind = ? AND key = ? AND revision = ?";
   Status status = database_->Run(sql, claim.id.kind, claim.id.key, Signed(claim.revision));
   if (!status.ok()) return status;
   if (database_->changes() == 0) return Refuse("clear", claim);
   status = history_.OnCleared(claim.id);
-  if (status.ok() && keeps_rows()) status = rows_.Sweep(claim.id, {});
+  if (status.ok()) status = rows_.Sweep(claim.id, {});
   if (!status.ok()) return status;
   return StateClaim{claim.id, claim.epoch, claim.revision + 1};
 }

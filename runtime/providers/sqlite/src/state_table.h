@@ -34,7 +34,7 @@ namespace quern::internal {
 
 class StateTable {
  public:
-  // Opens the file and creates its tables or checks its format. Fails with the codes of
+  // Opens the file, and creates or migrates its tables. Fails with the codes of
   // SqliteStateStore::Open.
   static StatusOr<std::unique_ptr<StateTable>> Open(const std::string& path, Logger& logger);
 
@@ -59,7 +59,6 @@ class StateTable {
   StatusOr<std::vector<StateClaim>> SaveAll(const std::vector<StateWrite>& writes);
   StatusOr<StateClaim> Clear(const StateClaim& claim);
   StatusOr<bool> Retire(const StateClaim& claim);  // returns true if it has deleted the row
-  Status BeginRows();
   Status DeleteAll();
   StatusOr<uint64_t> NextRun();
   StatusOr<StoredState> Find(const GrainId& id) { return Folded(FindRecord(id)); }
@@ -88,7 +87,6 @@ class StateTable {
   StatusOr<RowPage> ReadRows(const StateClaim& claim, const RowRange& range);
   StatusOr<std::vector<WakeUp>> ReadWakeUps(const WakeUpRange& range);
 
-  bool keeps_rows() const { return format_ >= kFormatWithRows; }
   HistoryRows& history() { return history_; }
   const std::string& path() const { return database_->path(); }
 
@@ -100,7 +98,7 @@ class StateTable {
   explicit StateTable(std::unique_ptr<SqliteDatabase> database) : database_(std::move(database)) {}
 
   Status SetUp(Logger& logger);
-  Status CheckFormat(bool creates);
+  Status CheckFormat(bool writes);
   Status PrepareAll();
   Status BeginOpening();
   StatusOr<StoredState> StateIn(const SqliteStatement& row, GrainId id) const;
@@ -115,8 +113,7 @@ class StateTable {
   HistoryRows history_{*database_};
   GrainRows rows_{*database_};
   JsonIndexes indexes_{*database_};
-  int64_t format_ = 0;  // as the open transaction sees it
-  int64_t committed_format_ = 0;
+  bool has_row_tables_ = false;  // a snapshot may show a file from before them
   uint64_t opening_ = 0;
   uint64_t retired_revision_ = 0;  // the highest of this opening; new rows begin above it
   bool write_ahead_ = false;

@@ -237,7 +237,8 @@ void Host::Impl::StartRun(const Doubt& doubt) {
   if (auto& has_steps = own_->system().Service<internal::StopOfSteps>().has_steps; !has_steps)
     has_steps = true;
   Replay::Start start{.doubt = doubt,
-                      .room_for_chunks = RoomForChunks(*state_, wake_.keeps_rows())};
+                      .room_for_chunks = RoomForChunks(*state_, wake_.keeps_rows()),
+                      .may_fan_out = internal::UpgradeIsFinal(own_->system())};
   for (const auto& [number, chunk] : chunks_) {
     for (const auto& [position, outcome] : std::views::zip(chunk.positions, chunk.outcomes))
       start.outcomes[position] = outcome;

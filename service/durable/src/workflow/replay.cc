@@ -61,6 +61,7 @@ Replay::Replay(System& system, const GrainId& id, std::shared_ptr<const Program>
       fan_outs_(record.fan_outs),
       outcomes_(std::move(start.outcomes)),
       room_for_chunks_(start.room_for_chunks),
+      may_fan_out_(start.may_fan_out),
       has_chunks_(record.chunk_bytes != 0),
       open_steps_(start.doubt) {}
 
@@ -173,6 +174,11 @@ Replay::Parallel Replay::ExpectAll(std::string name, std::string type, size_t co
     was.has_ended ? open -= std::min<size_t>(open, 1) : ++failing_steps_;
   }
   is_at_open_call_ = open != 0;
+  if (IsLarge(&all) && runs_steps() && !may_fan_out_ && open == count) {
+    Stall(absl::StrCat("All() \"", all.name,
+                       "\" has more steps than the last release can read: make the upgrade final "
+                       "with QUERN_FINAL_LEVEL=6 (docs/operate/upgrade.md)"));
+  }
   const size_t needed = open * ChunkBytesOf({.bytes = std::string(bytes_min, 0)});
   if (IsLarge(&all) && runs_steps() && needed > room_for_chunks_)
     Stall(absl::StrCat("All() \"", all.name, "\" cannot fit: ", NoRoomForChunks().message()));

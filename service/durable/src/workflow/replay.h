@@ -31,6 +31,7 @@ class Replay {
     Doubt doubt = {};
     std::map<uint32_t, Outcome> outcomes = {};  // of the chunks
     size_t room_for_chunks = 0;
+    bool may_fan_out = true;  // the last release cannot read a large All()
   };
   // The steps of one All().
   struct Parallel {
@@ -132,6 +133,7 @@ class Replay {
   std::map<uint32_t, FanOut> fan_outs_;
   std::map<uint32_t, Outcome> outcomes_;
   size_t room_for_chunks_;
+  const bool may_fan_out_;
   const bool has_chunks_;
   OpenSteps open_steps_;
   uint32_t next_ = 0;

@@ -272,7 +272,7 @@ struct ClusterNodeOptions {
   std::string global_control_plane_id = {};
 
   // The protocol level below which this cluster will not be rolled back. Once all datacenters have set it,
-  // they do what older versions cannot cope with (docs/operate/upgrade.md). New databases need none.
+  // they store what older versions cannot read (docs/operate/upgrade.md). A new cluster needs none.
   int final_level = 0;
 
   // The PostgreSQL database for the state of grains: postgres://USER@HOST/DATABASE. Empty: the control

@@ -129,7 +129,7 @@ StatusOr<std::string> PlainJson::Write(const std::string& bytes) const {
   return json;
 }
 
-// Protobuf's form remains for older scripts. It also takes Refs, single quotes and bare keys.
+// The admin port writes protobuf's form, so it reads that, too. That form also takes Refs, single quotes and bare keys.
 StatusOr<std::string> EncodeTypedBody(const internal::WireForm& form, std::string_view json) {
   const StatusOr<std::unique_ptr<MessageJson>> older = MessageJson::For(form);
   if (!older.ok()) return older.status();

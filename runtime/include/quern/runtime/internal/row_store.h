@@ -26,9 +26,6 @@
 
 namespace quern::internal {
 
-// The final level from which a database of an older version keeps rows.
-inline constexpr int kRowsLevel = 5;
-
 struct RowRange {
   std::string part = {};
   std::string from = {};               // the lowest key
@@ -64,18 +61,9 @@ class RowStore {
                         std::function<void(StatusOr<RowPage>)> done) = 0;
 
   // Reads wake-ups in their order, at a cost that does not depend on those that are due later. It returns
-  // fewer than `count_max` only at the end, and none if the store keeps no rows yet.
+  // fewer than `count_max` only at the end.
   virtual void ReadWakeUps(WakeUpRange range, Duration timeout,
                            std::function<void(StatusOr<std::vector<WakeUp>>)> done) = 0;
-
-  // Makes a database of an older version keep rows, for the later claims of all processes. That version
-  // refuses it from then on. Idempotent.
-  //   PERMISSION_DENIED  The message names the statement that an administrator has to run.
-  virtual void BeginRows(Duration timeout, std::function<void(Status)> done) = 0;
-
-  // Returns true if the database still needed BeginRows() when this process last saw its format: at the
-  // opening, a claim or BeginRows().
-  virtual bool has_older_format() const { return false; }
 };
 
 }  // namespace quern::internal

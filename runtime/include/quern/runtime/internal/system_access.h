@@ -34,6 +34,9 @@ System* SystemOf(const Cell& cell);
 // Returns SystemOptions::random, or its default.
 Random& RandomOf(const System& system);
 
+// Returns true if the System may store formats that the last release cannot read.
+bool UpgradeIsFinal(const System& system);
+
 // Returns SystemOptions::state_store, or its default.
 StateStore& StateStoreOf(const System& system);
 

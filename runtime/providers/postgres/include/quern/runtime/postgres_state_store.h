@@ -57,10 +57,10 @@ struct PostgresStateStoreOptions {
 
 class PostgresStateStore : public StateStore, public StateCatalog, public internal::RestoreTarget {
  public:
-  // Connects, and creates the tables if they are missing. Blocks the thread. No message has the password.
+  // Connects, and creates or migrates the tables. Blocks the thread. No message has the password.
   //   INVALID_ARGUMENT     The URL or another option is malformed.
   //   UNAVAILABLE          No server that accepts writes has let this user in before the timeout.
-  //   NOT_FOUND            The tables are missing, and `creates_tables` is false.
+  //   NOT_FOUND            Some tables are missing, and `creates_tables` is false.
   //   PERMISSION_DENIED    The user may not create or use them. The message has the SQL for an administrator.
   //   FAILED_PRECONDITION  A newer version of Quern has made them, the database is not in UTF-8, or the
   //                        server lacks what the options demand.
