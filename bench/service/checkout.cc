@@ -8,10 +8,10 @@
 #include "must.h"
 #include "nodes.h"
 #include "purchase.h"
-#include "quern/channel/schedule/limits.h"
 #include "quern/http.h"
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/header_scope.h"
+#include "quern/schedule/limits.h"
 #include "timed_run.h"
 
 namespace quern::bench {

@@ -4,11 +4,11 @@
 
 #include "must.h"
 #include "nodes.h"
-#include "quern/channel/schedule/limits.h"
 #include "quern/http.h"
 #include "quern/outbox.h"
 #include "quern/quern.h"
 #include "quern/runtime/history.h"
+#include "quern/schedule/limits.h"
 #include "quern/schedules.h"
 #include "timed_run.h"
 

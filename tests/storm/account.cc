@@ -1,6 +1,6 @@
 #include "account.h"
 
-#include "quern/channel/delivery/marks.h"
+#include "quern/delivery/marks.h"
 #include "quern/schedules.h"
 #include "quern/topics.h"
 

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "quern/channel/delivery/batch.h"
-#include "quern/channel/schedule/schedule_tick.h"
+#include "quern/delivery/batch.h"
 #include "quern/projection.h"
+#include "quern/schedule/schedule_tick.h"
 #include "route.h"
 
 namespace quern::storm {

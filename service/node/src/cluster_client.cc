@@ -5,9 +5,9 @@
 #include <algorithm>
 
 #include "options/default_name.h"
-#include "quern/channel/erasure/internal/serve.h"
 #include "quern/cluster/client.h"
 #include "quern/cluster/delete_in_process.h"
+#include "quern/erasure/internal/serve.h"
 #include "quern/remoting/internal/address.h"
 #include "quern/support/cause.h"
 #include "wire/node_wire.h"

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "quern/channel/delivery/marks.h"
+#include "quern/delivery/marks.h"
 #include "quern/runtime/grain.h"
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/state.h"

@@ -13,7 +13,7 @@
 #include "delivery/retry.h"
 #include "delivery/send_window.h"
 #include "delivery/stored_window.h"
-#include "quern/channel/delivery/marks.h"
+#include "quern/delivery/marks.h"
 #include "quern/runtime/random.h"
 #include "quern/support/cause.h"
 #include "quern/testing/status_matchers.h"

@@ -14,7 +14,7 @@
 #include "../../runtime/test_size.h"
 #include "delivery/send_window.h"
 #include "delivery/stored_window.h"
-#include "quern/channel/delivery/marks.h"
+#include "quern/delivery/marks.h"
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/random.h"
 

@@ -10,7 +10,7 @@
 
 #include "delivery/tickets.h"
 #include "outbox/lanes.h"
-#include "quern/channel/delivery/marks.h"
+#include "quern/delivery/marks.h"
 #include "quern/testing/status_matchers.h"
 #include "schedule/schedule_table.h"
 

@@ -7,7 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "quern/channel/schedule/limits.h"
+#include "quern/schedule/limits.h"
 #include "schedule/clock_sweeps.h"
 
 namespace quern::schedule::scan_test {

@@ -10,12 +10,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "quern/channel/delivery/marks.h"
-#include "quern/channel/delivery/reliable_producer.h"
-#include "quern/channel/delivery/work_pool.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/system_channels.h"
 #include "quern/channels.h"
+#include "quern/delivery/marks.h"
+#include "quern/delivery/reliable_producer.h"
+#include "quern/delivery/work_pool.h"
 #include "quern/named_actors.h"
 #include "quern/outbox.h"
 #include "quern/schedules.h"

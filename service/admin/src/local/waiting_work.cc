@@ -10,7 +10,6 @@
 
 #include <absl/strings/str_cat.h>
 
-#include "quern/channel/schedule/limits.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/cluster/internal/store_guards.h"
 #include "quern/cluster/internal/stored_grains.h"
@@ -23,6 +22,7 @@
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/network_port.h"
 #include "quern/runtime/system.h"
+#include "quern/schedule/limits.h"
 
 namespace quern::admin {
 

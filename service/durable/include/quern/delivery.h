@@ -7,11 +7,11 @@
 #ifndef QUERN_DELIVERY_H_
 #define QUERN_DELIVERY_H_
 
-#include "quern/channel/delivery/batch.h"
-#include "quern/channel/delivery/limits.h"
-#include "quern/channel/delivery/marks.h"
-#include "quern/channel/delivery/metric_names.h"
-#include "quern/channel/delivery/reliable_producer.h"
-#include "quern/channel/delivery/work_pool.h"
+#include "quern/delivery/batch.h"
+#include "quern/delivery/limits.h"
+#include "quern/delivery/marks.h"
+#include "quern/delivery/metric_names.h"
+#include "quern/delivery/reliable_producer.h"
+#include "quern/delivery/work_pool.h"
 
 #endif  // QUERN_DELIVERY_H_

@@ -13,7 +13,7 @@
 //   };
 //
 // `Messages` are the types that it sends. A receiver is a consumer of reliable delivery: it lists
-// Confirmation(Batch<M>) in its Api, and keeps Marks (quern/channel/delivery/marks.h). It gets the
+// Confirmation(Batch<M>) in its Api, and keeps Marks (quern/delivery/marks.h). It gets the
 // messages of one type from one grain in order. The sender needs nothing in its Api, but some node has
 // to host schedules (quern/schedules.h), which wake the grain after a crash.
 //
@@ -29,10 +29,10 @@
 #include <string_view>
 #include <utility>
 
-#include "quern/channel/delivery/batch.h"
-#include "quern/channel/delivery/marks.h"
-#include "quern/channel/outbox/outbox_state.h"
-#include "quern/channel/outbox/outbox_stats.h"
+#include "quern/delivery/batch.h"
+#include "quern/delivery/marks.h"
+#include "quern/outbox/outbox_state.h"
+#include "quern/outbox/outbox_stats.h"
 #include "quern/runtime/state.h"
 #include "quern/schedules.h"
 

@@ -35,8 +35,8 @@
 #include <utility>
 #include <vector>
 
-#include "quern/channel/delivery/batch.h"
-#include "quern/channel/delivery/marks.h"
+#include "quern/delivery/batch.h"
+#include "quern/delivery/marks.h"
 #include "quern/runtime/history.h"
 #include "quern/runtime/sql.h"
 #include "quern/runtime/system.h"

@@ -18,7 +18,7 @@
 // may be repeated after any error. These are the errors:
 //
 //   INVALID_ARGUMENT     The Ref leads to neither a grain nor a named actor, or a value is out of
-//                        range (quern/channel/schedule/limits.h). The message names it.
+//                        range (quern/schedule/limits.h). The message names it.
 //   FAILED_PRECONDITION  No node hosts schedules, or a newer version has stored them.
 //   DATA_LOSS            The stored schedules of this shard are corrupt.
 //   UNAVAILABLE          Nothing has changed: the store or the node of the shard is away.
@@ -34,12 +34,12 @@
 #include <string_view>
 #include <vector>
 
-#include "quern/channel/schedule/limits.h"
-#include "quern/channel/schedule/metric_names.h"
-#include "quern/channel/schedule/schedule_tick.h"
-#include "quern/channel/schedule/when.h"
 #include "quern/runtime/grain_id.h"
 #include "quern/runtime/ref.h"
+#include "quern/schedule/limits.h"
+#include "quern/schedule/metric_names.h"
+#include "quern/schedule/schedule_tick.h"
+#include "quern/schedule/when.h"
 
 namespace quern {
 

@@ -12,7 +12,7 @@
 #include <absl/functional/function_ref.h>
 #include <absl/strings/str_cat.h>
 
-#include "quern/channel/delivery/limits.h"
+#include "quern/delivery/limits.h"
 #include "quern/runtime/deferred.h"
 #include "quern/runtime/gate.h"
 #include "quern/runtime/internal/guarded_call.h"

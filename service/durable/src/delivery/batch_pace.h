@@ -16,8 +16,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "quern/channel/delivery/batch.h"
-#include "quern/channel/delivery/limits.h"
+#include "quern/delivery/batch.h"
+#include "quern/delivery/limits.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
 

@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "quern/channel/delivery/limits.h"
-#include "quern/channel/delivery/metric_names.h"
+#include "quern/delivery/limits.h"
+#include "quern/delivery/metric_names.h"
 #include "quern/runtime/internal/unfinished_work.h"
 #include "quern/runtime/metrics.h"
 

@@ -13,8 +13,8 @@
 #include <absl/synchronization/mutex.h>
 
 #include "delivery/busy_queues.h"
-#include "quern/channel/delivery/producer_options.h"
-#include "quern/channel/delivery/work_pool_options.h"
+#include "quern/delivery/producer_options.h"
+#include "quern/delivery/work_pool_options.h"
 #include "quern/runtime/system_service.h"
 
 namespace quern {

@@ -3,16 +3,16 @@ list(
   APPEND
   hdrs
   include/quern/delivery.h
-  include/quern/channel/delivery/batch.h
-  include/quern/channel/delivery/internal/producer_core.h
-  include/quern/channel/delivery/internal/work_pool_core.h
-  include/quern/channel/delivery/limits.h
-  include/quern/channel/delivery/marks.h
-  include/quern/channel/delivery/metric_names.h
-  include/quern/channel/delivery/producer_options.h
-  include/quern/channel/delivery/reliable_producer.h
-  include/quern/channel/delivery/work_pool.h
-  include/quern/channel/delivery/work_pool_options.h)
+  include/quern/delivery/batch.h
+  include/quern/delivery/internal/producer_core.h
+  include/quern/delivery/internal/work_pool_core.h
+  include/quern/delivery/limits.h
+  include/quern/delivery/marks.h
+  include/quern/delivery/metric_names.h
+  include/quern/delivery/producer_options.h
+  include/quern/delivery/reliable_producer.h
+  include/quern/delivery/work_pool.h
+  include/quern/delivery/work_pool_options.h)
 list(
   APPEND
   srcs

@@ -16,7 +16,7 @@
 #include <optional>
 #include <vector>
 
-#include "quern/channel/delivery/work_pool_options.h"
+#include "quern/delivery/work_pool_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "quern/channel/delivery/internal/work_pool_core.h"
+#include "quern/delivery/internal/work_pool_core.h"
 
 namespace quern::delivery {
 

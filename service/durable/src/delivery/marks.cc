@@ -1,4 +1,4 @@
-#include "quern/channel/delivery/marks.h"
+#include "quern/delivery/marks.h"
 
 #include <algorithm>
 #include <chrono>
@@ -11,12 +11,12 @@
 
 #include "delivery/consumer_check.h"
 #include "delivery/tickets.h"
-#include "quern/channel/schedule/limits.h"
-#include "quern/channel/schedule/schedule_tick.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/internal/utf8.h"
 #include "quern/runtime/system.h"
+#include "quern/schedule/limits.h"
+#include "quern/schedule/schedule_tick.h"
 #include "quern/support/cause.h"
 
 namespace quern {

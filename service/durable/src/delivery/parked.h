@@ -7,9 +7,9 @@
 #include <string>
 
 #include "delivery/send_window.h"
-#include "quern/channel/delivery/internal/producer_core.h"
-#include "quern/channel/delivery/internal/work_pool_core.h"
 #include "quern/channel/internal/parking.h"
+#include "quern/delivery/internal/producer_core.h"
+#include "quern/delivery/internal/work_pool_core.h"
 
 namespace quern::delivery {
 

@@ -8,7 +8,7 @@
 
 #include "delivery/actor_parts.h"
 #include "delivery/pool_tally.h"
-#include "quern/channel/delivery/internal/work_pool_core.h"
+#include "quern/delivery/internal/work_pool_core.h"
 #include "quern/runtime/protocol.h"
 #include "quern/runtime/ref.h"
 

@@ -18,8 +18,8 @@
 
 #include "delivery/actor_parts.h"
 #include "delivery/census.h"
-#include "quern/channel/delivery/internal/work_pool_core.h"
-#include "quern/channel/delivery/work_pool_options.h"
+#include "quern/delivery/internal/work_pool_core.h"
+#include "quern/delivery/work_pool_options.h"
 #include "quern/runtime/headers.h"
 
 namespace quern::delivery {

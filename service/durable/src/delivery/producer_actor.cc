@@ -8,7 +8,6 @@
 #include "delivery/owner_wake_up.h"
 #include "delivery/parked.h"
 #include "delivery/retry.h"
-#include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/helper_actor.h"
@@ -17,6 +16,7 @@
 #include "quern/runtime/state_catalog.h"
 #include "quern/runtime/state_store.h"
 #include "quern/runtime/system.h"
+#include "quern/schedule/internal/wake_ups.h"
 #include "quern/support/lifetime.h"
 
 namespace quern::delivery {

@@ -8,7 +8,7 @@
 
 #include "delivery/actor_parts.h"
 #include "delivery/producer_queue.h"
-#include "quern/channel/delivery/internal/producer_core.h"
+#include "quern/delivery/internal/producer_core.h"
 #include "quern/runtime/protocol.h"
 #include "quern/runtime/ref.h"
 

@@ -1,4 +1,4 @@
-#include "quern/channel/delivery/internal/producer_core.h"
+#include "quern/delivery/internal/producer_core.h"
 
 #include <algorithm>
 #include <utility>

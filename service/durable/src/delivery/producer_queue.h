@@ -20,7 +20,7 @@
 #include "delivery/census.h"
 #include "delivery/send_window.h"
 #include "delivery/stored_window.h"
-#include "quern/channel/delivery/producer_options.h"
+#include "quern/delivery/producer_options.h"
 
 namespace quern::delivery {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "local/passing_errors.h"
-#include "quern/channel/delivery/limits.h"
+#include "quern/delivery/limits.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/status.h"

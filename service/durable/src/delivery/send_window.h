@@ -20,9 +20,9 @@
 #include <vector>
 
 #include "delivery/wall_offset.h"
-#include "quern/channel/delivery/batch.h"
-#include "quern/channel/delivery/limits.h"
-#include "quern/channel/delivery/producer_options.h"
+#include "quern/delivery/batch.h"
+#include "quern/delivery/limits.h"
+#include "quern/delivery/producer_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
 

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "quern/channel/delivery/batch.h"
+#include "quern/delivery/batch.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/grain_id.h"
 

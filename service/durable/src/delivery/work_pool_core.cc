@@ -1,4 +1,4 @@
-#include "quern/channel/delivery/internal/work_pool_core.h"
+#include "quern/delivery/internal/work_pool_core.h"
 
 #include <utility>
 

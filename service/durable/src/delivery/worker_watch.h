@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "delivery/retry.h"
-#include "quern/channel/delivery/internal/work_pool_core.h"
+#include "quern/delivery/internal/work_pool_core.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/system.h"
 #include "quern/support/backoff.h"

@@ -11,8 +11,8 @@
 
 #include "delivery/retry.h"
 #include "erasure/unhosted_schedules.h"
-#include "quern/channel/erasure/internal/serve.h"
 #include "quern/channel/internal/parking.h"
+#include "quern/erasure/internal/serve.h"
 #include "quern/runtime/internal/await_result.h"
 #include "quern/runtime/internal/erasure.h"
 #include "quern/runtime/internal/helper_actor.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "delivery/retry.h"
-#include "quern/channel/schedule/limits.h"
+#include "quern/schedule/limits.h"
 
 namespace quern::outbox {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "delivery/retry.h"
 #include "delivery/tickets.h"
-#include "quern/channel/schedule/limits.h"
+#include "quern/schedule/limits.h"
 
 namespace quern::outbox {
 namespace {

@@ -26,8 +26,8 @@
 #include "delivery/send_window.h"
 #include "outbox/closings.h"
 #include "outbox/record.h"
-#include "quern/channel/outbox/outbox_stats.h"
-#include "quern/channel/schedule/limits.h"
+#include "quern/outbox/outbox_stats.h"
+#include "quern/schedule/limits.h"
 
 namespace quern::outbox {
 

@@ -1,4 +1,4 @@
-#include "quern/channel/outbox/outbox_state.h"
+#include "quern/outbox/outbox_state.h"
 
 #include <optional>
 

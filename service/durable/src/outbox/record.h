@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "quern/channel/delivery/batch.h"
+#include "quern/delivery/batch.h"
 #include "quern/runtime/grain_id.h"
 
 namespace quern::outbox {

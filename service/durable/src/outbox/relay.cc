@@ -8,12 +8,12 @@
 #include "delivery/batch_slots.h"
 #include "delivery/parked.h"
 #include "outbox/waiting_closes.h"
-#include "quern/channel/schedule/limits.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/placement.h"
+#include "quern/schedule/limits.h"
 #include "quern/support/lifetime.h"
 #include "schedule/counters.h"
 

@@ -15,7 +15,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "outbox/lanes.h"
-#include "quern/channel/outbox/outbox_state.h"
+#include "quern/outbox/outbox_state.h"
 
 namespace quern::outbox {
 

@@ -8,10 +8,10 @@
 #include <string_view>
 #include <utility>
 
-#include "quern/channel/schedule/metric_names.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
 #include "quern/runtime/system_service.h"
+#include "quern/schedule/metric_names.h"
 #include "schedule/stalled_grains.h"
 
 namespace quern::schedule {

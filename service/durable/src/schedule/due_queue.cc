@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "quern/channel/schedule/limits.h"
+#include "quern/schedule/limits.h"
 
 namespace quern::schedule {
 

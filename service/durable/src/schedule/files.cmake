@@ -3,12 +3,12 @@ list(
   APPEND
   hdrs
   include/quern/schedules.h
-  include/quern/channel/schedule/internal/in_datacenter.h
-  include/quern/channel/schedule/internal/wake_ups.h
-  include/quern/channel/schedule/limits.h
-  include/quern/channel/schedule/metric_names.h
-  include/quern/channel/schedule/schedule_tick.h
-  include/quern/channel/schedule/when.h)
+  include/quern/schedule/internal/in_datacenter.h
+  include/quern/schedule/internal/wake_ups.h
+  include/quern/schedule/limits.h
+  include/quern/schedule/metric_names.h
+  include/quern/schedule/schedule_tick.h
+  include/quern/schedule/when.h)
 list(
   APPEND
   srcs

@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
-#include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/runtime/internal/encoded_target.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/network_port.h"
+#include "quern/schedule/internal/wake_ups.h"
 #include "schedule/import_reader.h"
 #include "schedule/wake_up_poller.h"
 

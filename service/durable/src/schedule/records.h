@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "quern/channel/schedule/when.h"
 #include "quern/runtime/grain_id.h"
+#include "quern/schedule/when.h"
 #include "quern/schedules.h"
 
 namespace quern::schedule {

@@ -6,7 +6,7 @@
 #include <absl/strings/str_cat.h>
 #include <absl/time/time.h>
 
-#include "quern/channel/schedule/limits.h"
+#include "quern/schedule/limits.h"
 
 namespace quern {
 namespace {

@@ -5,10 +5,10 @@
 
 #include <optional>
 
-#include "quern/channel/schedule/when.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/cron.h"
 #include "quern/runtime/status.h"
+#include "quern/schedule/when.h"
 
 namespace quern::schedule {
 

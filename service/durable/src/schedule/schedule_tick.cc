@@ -1,4 +1,4 @@
-#include "quern/channel/schedule/schedule_tick.h"
+#include "quern/schedule/schedule_tick.h"
 
 namespace quern {
 

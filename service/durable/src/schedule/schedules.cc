@@ -9,7 +9,6 @@
 #include <absl/strings/escaping.h>
 
 #include "delivery/retry.h"
-#include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/internal/await_result.h"
 #include "quern/runtime/internal/cause.h"
@@ -22,6 +21,7 @@
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/random.h"
+#include "quern/schedule/internal/wake_ups.h"
 #include "schedule/checks.h"
 #include "schedule/shard_protocol.h"
 #include "schedule/wake_up.h"

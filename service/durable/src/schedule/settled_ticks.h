@@ -11,7 +11,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "quern/channel/schedule/schedule_tick.h"
+#include "quern/schedule/schedule_tick.h"
 
 namespace quern::schedule {
 

@@ -11,12 +11,12 @@
 #include <vector>
 
 #include "delivery/retry.h"
-#include "quern/channel/schedule/internal/in_datacenter.h"
 #include "quern/runtime/fiber_group.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/state.h"
+#include "quern/schedule/internal/in_datacenter.h"
 #include "schedule/answer_box.h"
 #include "schedule/clock_sweeps.h"
 #include "schedule/counters.h"

@@ -14,8 +14,8 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
-#include "quern/channel/schedule/limits.h"
 #include "quern/runtime/grain_id.h"
+#include "quern/schedule/limits.h"
 
 namespace quern::schedule {
 

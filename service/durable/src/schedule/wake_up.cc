@@ -5,12 +5,12 @@
 #include <optional>
 #include <string>
 
-#include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/internal/event_log.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/internal/owed_wake_ups.h"
 #include "quern/runtime/internal/system_access.h"
+#include "quern/schedule/internal/wake_ups.h"
 #include "schedule/clock_sweeps.h"
 #include "schedule/shard_protocol.h"
 

@@ -4,12 +4,12 @@
 #include <string>
 
 #include "delivery/retry.h"
-#include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/internal/event_log.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/network_port.h"
+#include "quern/schedule/internal/wake_ups.h"
 #include "schedule/schedule_table.h"
 
 namespace quern::schedule {

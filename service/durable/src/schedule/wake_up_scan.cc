@@ -4,8 +4,8 @@
 #include <chrono>
 #include <utility>
 
-#include "quern/channel/schedule/limits.h"
 #include "quern/runtime/check.h"
+#include "quern/schedule/limits.h"
 #include "schedule/recurrence.h"
 
 namespace quern::schedule {

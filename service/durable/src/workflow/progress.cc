@@ -5,7 +5,7 @@
 
 #include <absl/strings/str_cat.h>
 
-#include "quern/channel/schedule/limits.h"
+#include "quern/schedule/limits.h"
 #include "schedule/recurrence.h"
 #include "workflow/describe.h"
 

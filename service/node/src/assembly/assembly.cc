@@ -4,18 +4,18 @@
 
 #include "assembly/subscription_lock.h"
 #include "options/settings.h"
-#include "quern/channel/erasure/internal/serve.h"
 #include "quern/channel/limits.h"
-#include "quern/channel/schedule/internal/in_datacenter.h"
-#include "quern/channel/schedule/internal/wake_ups.h"
 #include "quern/channel/system_channels.h"
 #include "quern/channel/system_topics.h"
+#include "quern/erasure/internal/serve.h"
 #include "quern/runtime/internal/foreign_stores.h"
 #include "quern/runtime/internal/named_kind.h"
 #include "quern/runtime/internal/schedule_homes.h"
 #include "quern/runtime/internal/step_calls.h"
 #include "quern/runtime/internal/topic_bridge.h"
 #include "quern/runtime/network_port.h"
+#include "quern/schedule/internal/in_datacenter.h"
+#include "quern/schedule/internal/wake_ups.h"
 #include "state_store/region_store.h"
 
 namespace quern::internal {

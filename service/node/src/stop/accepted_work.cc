@@ -6,7 +6,6 @@
 #include <absl/strings/str_cat.h>
 
 #include "quern/channel/internal/subscription_moves.h"
-#include "quern/channel/schedule/metric_names.h"
 #include "quern/channel/system_channels.h"
 #include "quern/channel/system_topics.h"
 #include "quern/runtime/internal/cause.h"
@@ -15,6 +14,7 @@
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/metrics.h"
+#include "quern/schedule/metric_names.h"
 #include "stop/stop_limits.h"
 
 namespace quern::internal {

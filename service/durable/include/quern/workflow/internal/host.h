@@ -10,10 +10,10 @@
 #include <utility>
 #include <vector>
 
-#include "quern/channel/schedule/schedule_tick.h"
 #include "quern/runtime/deferred.h"
 #include "quern/runtime/grain.h"
 #include "quern/runtime/internal/handler_access.h"
+#include "quern/schedule/schedule_tick.h"
 #include "quern/workflow/flow.h"
 #include "quern/workflow/internal/record.h"
 

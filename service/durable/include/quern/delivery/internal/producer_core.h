@@ -1,8 +1,8 @@
 // The part of ReliableProducer<T> that does not depend on T. Its methods have the contracts of that
 // class. Thread-safe.
 
-#ifndef QUERN_CHANNEL_DELIVERY_INTERNAL_PRODUCER_CORE_H_
-#define QUERN_CHANNEL_DELIVERY_INTERNAL_PRODUCER_CORE_H_
+#ifndef QUERN_DELIVERY_INTERNAL_PRODUCER_CORE_H_
+#define QUERN_DELIVERY_INTERNAL_PRODUCER_CORE_H_
 
 #include <cstdint>
 #include <functional>
@@ -10,8 +10,8 @@
 #include <string>
 #include <string_view>
 
-#include "quern/channel/delivery/batch.h"
-#include "quern/channel/delivery/producer_options.h"
+#include "quern/delivery/batch.h"
+#include "quern/delivery/producer_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/ref.h"
@@ -56,4 +56,4 @@ class ProducerCore {
 
 }  // namespace quern::delivery
 
-#endif  // QUERN_CHANNEL_DELIVERY_INTERNAL_PRODUCER_CORE_H_
+#endif  // QUERN_DELIVERY_INTERNAL_PRODUCER_CORE_H_

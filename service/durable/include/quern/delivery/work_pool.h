@@ -16,8 +16,8 @@
 // thread. The handle is movable, and may outlive its System. Its destructor drops the jobs that
 // have not ended, and logs their number.
 
-#ifndef QUERN_CHANNEL_DELIVERY_WORK_POOL_H_
-#define QUERN_CHANNEL_DELIVERY_WORK_POOL_H_
+#ifndef QUERN_DELIVERY_WORK_POOL_H_
+#define QUERN_DELIVERY_WORK_POOL_H_
 
 #include <cstdint>
 #include <functional>
@@ -27,9 +27,9 @@
 #include <type_traits>
 #include <utility>
 
-#include "quern/channel/delivery/internal/work_pool_core.h"
-#include "quern/channel/delivery/work_pool_options.h"
 #include "quern/channel/internal/value_type.h"
+#include "quern/delivery/internal/work_pool_core.h"
+#include "quern/delivery/work_pool_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/future.h"
@@ -186,4 +186,4 @@ Status LeaveWorkPool(const Ref<WorkPoolApi>& pool, const Ref<Api>& worker) {
 
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_DELIVERY_WORK_POOL_H_
+#endif  // QUERN_DELIVERY_WORK_POOL_H_

@@ -2,8 +2,8 @@
 // void(quern::ScheduleTick) in its Api. The handler confirms the tick by returning OK. After an error,
 // a timeout or a crash, the tick is sent again. A value type.
 
-#ifndef QUERN_CHANNEL_SCHEDULE_SCHEDULE_TICK_H_
-#define QUERN_CHANNEL_SCHEDULE_SCHEDULE_TICK_H_
+#ifndef QUERN_SCHEDULE_SCHEDULE_TICK_H_
+#define QUERN_SCHEDULE_SCHEDULE_TICK_H_
 
 #include <concepts>
 #include <cstdint>
@@ -14,7 +14,7 @@
 #include <type_traits>
 #include <vector>
 
-#include "quern/channel/delivery/marks.h"
+#include "quern/delivery/marks.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/protocol.h"
 #include "quern/runtime/status.h"
@@ -77,4 +77,4 @@ struct ScheduledApi : Protocol<void(ScheduleTick)> {
 
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_SCHEDULE_SCHEDULE_TICK_H_
+#endif  // QUERN_SCHEDULE_SCHEDULE_TICK_H_

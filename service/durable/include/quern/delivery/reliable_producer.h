@@ -15,8 +15,8 @@
 // thread; like an ask, they end at the deadline of the ask that is being handled. The handle is
 // movable, and may outlive its System.
 
-#ifndef QUERN_CHANNEL_DELIVERY_RELIABLE_PRODUCER_H_
-#define QUERN_CHANNEL_DELIVERY_RELIABLE_PRODUCER_H_
+#ifndef QUERN_DELIVERY_RELIABLE_PRODUCER_H_
+#define QUERN_DELIVERY_RELIABLE_PRODUCER_H_
 
 #include <cstdint>
 #include <functional>
@@ -25,9 +25,9 @@
 #include <string_view>
 #include <utility>
 
-#include "quern/channel/delivery/batch.h"
-#include "quern/channel/delivery/internal/producer_core.h"
-#include "quern/channel/delivery/producer_options.h"
+#include "quern/delivery/batch.h"
+#include "quern/delivery/internal/producer_core.h"
+#include "quern/delivery/producer_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/future.h"
@@ -159,4 +159,4 @@ class ReliableProducer {
 
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_DELIVERY_RELIABLE_PRODUCER_H_
+#endif  // QUERN_DELIVERY_RELIABLE_PRODUCER_H_

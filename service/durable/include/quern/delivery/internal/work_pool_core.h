@@ -1,8 +1,8 @@
 // The part of WorkPool<Job, Result> that does not depend on its types. Its methods have the contracts
 // of that class. Thread-safe.
 
-#ifndef QUERN_CHANNEL_DELIVERY_INTERNAL_WORK_POOL_CORE_H_
-#define QUERN_CHANNEL_DELIVERY_INTERNAL_WORK_POOL_CORE_H_
+#ifndef QUERN_DELIVERY_INTERNAL_WORK_POOL_CORE_H_
+#define QUERN_DELIVERY_INTERNAL_WORK_POOL_CORE_H_
 
 #include <cstdint>
 #include <functional>
@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "quern/channel/delivery/work_pool_options.h"
+#include "quern/delivery/work_pool_options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/internal/sign.h"
@@ -95,4 +95,4 @@ class WorkPoolCore {
 }  // namespace delivery
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_DELIVERY_INTERNAL_WORK_POOL_CORE_H_
+#endif  // QUERN_DELIVERY_INTERNAL_WORK_POOL_CORE_H_

@@ -1,7 +1,7 @@
 // OutboxStats describe the saved messages of one grain that are not confirmed yet. A value type.
 
-#ifndef QUERN_CHANNEL_OUTBOX_OUTBOX_STATS_H_
-#define QUERN_CHANNEL_OUTBOX_OUTBOX_STATS_H_
+#ifndef QUERN_OUTBOX_OUTBOX_STATS_H_
+#define QUERN_OUTBOX_OUTBOX_STATS_H_
 
 #include <cstddef>
 
@@ -17,4 +17,4 @@ struct OutboxStats {
 
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_OUTBOX_OUTBOX_STATS_H_
+#endif  // QUERN_OUTBOX_OUTBOX_STATS_H_

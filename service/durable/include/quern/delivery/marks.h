@@ -25,8 +25,8 @@
 //
 // A value type with a Codec. Owner only.
 
-#ifndef QUERN_CHANNEL_DELIVERY_MARKS_H_
-#define QUERN_CHANNEL_DELIVERY_MARKS_H_
+#ifndef QUERN_DELIVERY_MARKS_H_
+#define QUERN_DELIVERY_MARKS_H_
 
 #include <concepts>
 #include <cstddef>
@@ -38,8 +38,8 @@
 #include <utility>
 #include <vector>
 
-#include "quern/channel/delivery/batch.h"
-#include "quern/channel/delivery/limits.h"
+#include "quern/delivery/batch.h"
+#include "quern/delivery/limits.h"
 #include "quern/runtime/codec.h"
 #include "quern/runtime/internal/mark_table.h"
 #include "quern/runtime/status.h"
@@ -143,4 +143,4 @@ struct Codec<Marks> {
 
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_DELIVERY_MARKS_H_
+#endif  // QUERN_DELIVERY_MARKS_H_

@@ -1,14 +1,14 @@
 // The options and the counters of a ReliableProducer (reliable_producer.h). Value types.
 
-#ifndef QUERN_CHANNEL_DELIVERY_PRODUCER_OPTIONS_H_
-#define QUERN_CHANNEL_DELIVERY_PRODUCER_OPTIONS_H_
+#ifndef QUERN_DELIVERY_PRODUCER_OPTIONS_H_
+#define QUERN_DELIVERY_PRODUCER_OPTIONS_H_
 
 #include <cstddef>
 #include <cstdint>
 #include <string>
 
-#include "quern/channel/delivery/limits.h"
 #include "quern/channel/limits.h"
+#include "quern/delivery/limits.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/epoch.h"
 #include "quern/runtime/status.h"
@@ -70,4 +70,4 @@ struct ProducerStats {
 
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_DELIVERY_PRODUCER_OPTIONS_H_
+#endif  // QUERN_DELIVERY_PRODUCER_OPTIONS_H_

@@ -1,14 +1,14 @@
 // The options and the counters of a WorkPool (work_pool.h). Value types.
 
-#ifndef QUERN_CHANNEL_DELIVERY_WORK_POOL_OPTIONS_H_
-#define QUERN_CHANNEL_DELIVERY_WORK_POOL_OPTIONS_H_
+#ifndef QUERN_DELIVERY_WORK_POOL_OPTIONS_H_
+#define QUERN_DELIVERY_WORK_POOL_OPTIONS_H_
 
 #include <cstddef>
 #include <cstdint>
 #include <string>
 
-#include "quern/channel/delivery/limits.h"
 #include "quern/channel/limits.h"
+#include "quern/delivery/limits.h"
 #include "quern/runtime/clock.h"
 
 namespace quern {
@@ -44,4 +44,4 @@ struct WorkPoolStats {
 
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_DELIVERY_WORK_POOL_OPTIONS_H_
+#endif  // QUERN_DELIVERY_WORK_POOL_OPTIONS_H_

@@ -1,8 +1,8 @@
 // The part of Outbox that does not depend on its types. Its methods have the contracts of that
 // class. Users never include this header. Owner only.
 
-#ifndef QUERN_CHANNEL_OUTBOX_OUTBOX_STATE_H_
-#define QUERN_CHANNEL_OUTBOX_OUTBOX_STATE_H_
+#ifndef QUERN_OUTBOX_OUTBOX_STATE_H_
+#define QUERN_OUTBOX_OUTBOX_STATE_H_
 
 #include <cstdint>
 #include <functional>
@@ -12,14 +12,14 @@
 #include <utility>
 #include <vector>
 
-#include "quern/channel/delivery/batch.h"
-#include "quern/channel/delivery/limits.h"
-#include "quern/channel/outbox/outbox_stats.h"
-#include "quern/channel/schedule/limits.h"
+#include "quern/delivery/batch.h"
+#include "quern/delivery/limits.h"
+#include "quern/outbox/outbox_stats.h"
 #include "quern/runtime/future.h"
 #include "quern/runtime/internal/grain_access.h"
 #include "quern/runtime/state.h"
 #include "quern/runtime/system.h"
+#include "quern/schedule/limits.h"
 
 namespace quern::outbox {
 
@@ -67,4 +67,4 @@ class OutboxState {
 
 }  // namespace quern::outbox
 
-#endif  // QUERN_CHANNEL_OUTBOX_OUTBOX_STATE_H_
+#endif  // QUERN_OUTBOX_OUTBOX_STATE_H_

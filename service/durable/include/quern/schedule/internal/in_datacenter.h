@@ -1,8 +1,8 @@
 // Says that a System is that of a datacenter's node, so its shards of schedules have peers. The node sets it
 // before it hosts kinds. Users never include this header. Thread-safe.
 
-#ifndef QUERN_CHANNEL_SCHEDULE_INTERNAL_IN_DATACENTER_H_
-#define QUERN_CHANNEL_SCHEDULE_INTERNAL_IN_DATACENTER_H_
+#ifndef QUERN_SCHEDULE_INTERNAL_IN_DATACENTER_H_
+#define QUERN_SCHEDULE_INTERNAL_IN_DATACENTER_H_
 
 #include <atomic>
 
@@ -23,4 +23,4 @@ struct InDatacenter final : SystemService {
 
 }  // namespace quern::schedule
 
-#endif  // QUERN_CHANNEL_SCHEDULE_INTERNAL_IN_DATACENTER_H_
+#endif  // QUERN_SCHEDULE_INTERNAL_IN_DATACENTER_H_

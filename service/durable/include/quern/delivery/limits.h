@@ -1,8 +1,8 @@
 // Every bound of reliable delivery and work pulling, by name. Where a bound can be set by an option,
 // this is the default.
 
-#ifndef QUERN_CHANNEL_DELIVERY_LIMITS_H_
-#define QUERN_CHANNEL_DELIVERY_LIMITS_H_
+#ifndef QUERN_DELIVERY_LIMITS_H_
+#define QUERN_DELIVERY_LIMITS_H_
 
 #include <chrono>
 #include <cstddef>
@@ -67,4 +67,4 @@ inline constexpr size_t kDeliveryDumpLinesMax = 1000;
 
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_DELIVERY_LIMITS_H_
+#endif  // QUERN_DELIVERY_LIMITS_H_

@@ -8,8 +8,8 @@
 // T needs a Codec, and a name if the consumer may be on another node (quern/runtime/codec.h). A
 // std::variant carries several types in one order. Batch and Confirmation are value types.
 
-#ifndef QUERN_CHANNEL_DELIVERY_BATCH_H_
-#define QUERN_CHANNEL_DELIVERY_BATCH_H_
+#ifndef QUERN_DELIVERY_BATCH_H_
+#define QUERN_DELIVERY_BATCH_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -113,4 +113,4 @@ struct Codec<Batch<T>> : delivery::BatchName<T> {
 
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_DELIVERY_BATCH_H_
+#endif  // QUERN_DELIVERY_BATCH_H_

@@ -1,8 +1,8 @@
 // The names of the metrics of reliable delivery and work pulling, in System::Metrics(). Each is a sum
 // over the producers or pools of the system; DumpActors() has a line for each of those.
 
-#ifndef QUERN_CHANNEL_DELIVERY_METRIC_NAMES_H_
-#define QUERN_CHANNEL_DELIVERY_METRIC_NAMES_H_
+#ifndef QUERN_DELIVERY_METRIC_NAMES_H_
+#define QUERN_DELIVERY_METRIC_NAMES_H_
 
 #include <string_view>
 
@@ -26,4 +26,4 @@ inline constexpr std::string_view kWorkGivenUp = "quern_work_given_up_total";
 
 }  // namespace quern::metric_names
 
-#endif  // QUERN_CHANNEL_DELIVERY_METRIC_NAMES_H_
+#endif  // QUERN_DELIVERY_METRIC_NAMES_H_

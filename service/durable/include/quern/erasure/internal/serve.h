@@ -1,7 +1,7 @@
 // The roles of a System in the erasures of a cluster. Users never include this header. Thread-safe.
 
-#ifndef QUERN_CHANNEL_ERASURE_INTERNAL_SERVE_H_
-#define QUERN_CHANNEL_ERASURE_INTERNAL_SERVE_H_
+#ifndef QUERN_ERASURE_INTERNAL_SERVE_H_
+#define QUERN_ERASURE_INTERNAL_SERVE_H_
 
 namespace quern {
 class System;
@@ -17,4 +17,4 @@ void RefuseErasures(System& system);
 
 }  // namespace quern::internal
 
-#endif  // QUERN_CHANNEL_ERASURE_INTERNAL_SERVE_H_
+#endif  // QUERN_ERASURE_INTERNAL_SERVE_H_

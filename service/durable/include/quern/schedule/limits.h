@@ -1,7 +1,7 @@
 // Every bound of schedules and of the outbox, by name.
 
-#ifndef QUERN_CHANNEL_SCHEDULE_LIMITS_H_
-#define QUERN_CHANNEL_SCHEDULE_LIMITS_H_
+#ifndef QUERN_SCHEDULE_LIMITS_H_
+#define QUERN_SCHEDULE_LIMITS_H_
 
 #include <chrono>
 #include <cstddef>
@@ -70,4 +70,4 @@ inline constexpr size_t kWakeUpsFailingMax = 1024;  // grains whose failures are
 
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_SCHEDULE_LIMITS_H_
+#endif  // QUERN_SCHEDULE_LIMITS_H_

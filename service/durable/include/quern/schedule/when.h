@@ -1,8 +1,8 @@
 // A When says at which times a schedule is due (quern/schedules.h). All are times of the wall clock.
 // SetSchedule() checks the values. A value type.
 
-#ifndef QUERN_CHANNEL_SCHEDULE_WHEN_H_
-#define QUERN_CHANNEL_SCHEDULE_WHEN_H_
+#ifndef QUERN_SCHEDULE_WHEN_H_
+#define QUERN_SCHEDULE_WHEN_H_
 
 #include <concepts>
 #include <cstdint>
@@ -81,4 +81,4 @@ class When {
 
 }  // namespace quern
 
-#endif  // QUERN_CHANNEL_SCHEDULE_WHEN_H_
+#endif  // QUERN_SCHEDULE_WHEN_H_

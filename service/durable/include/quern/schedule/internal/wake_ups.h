@@ -1,8 +1,8 @@
 // The calls by which other parts of Quern have grains woken (docs/internals/schedules.md). Users never include
 // this header. Thread-safe. Nothing suspends.
 
-#ifndef QUERN_CHANNEL_SCHEDULE_INTERNAL_WAKE_UPS_H_
-#define QUERN_CHANNEL_SCHEDULE_INTERNAL_WAKE_UPS_H_
+#ifndef QUERN_SCHEDULE_INTERNAL_WAKE_UPS_H_
+#define QUERN_SCHEDULE_INTERNAL_WAKE_UPS_H_
 
 #include <functional>
 
@@ -26,4 +26,4 @@ void WatchOwnStores(System& system, bool in_cluster);
 
 }  // namespace quern::schedule
 
-#endif  // QUERN_CHANNEL_SCHEDULE_INTERNAL_WAKE_UPS_H_
+#endif  // QUERN_SCHEDULE_INTERNAL_WAKE_UPS_H_

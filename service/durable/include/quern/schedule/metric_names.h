@@ -1,8 +1,8 @@
 // The names of the metrics of schedules and outboxes, in System::Metrics(). Each is a sum over the
 // shards or the grains that are active in this process.
 
-#ifndef QUERN_CHANNEL_SCHEDULE_METRIC_NAMES_H_
-#define QUERN_CHANNEL_SCHEDULE_METRIC_NAMES_H_
+#ifndef QUERN_SCHEDULE_METRIC_NAMES_H_
+#define QUERN_SCHEDULE_METRIC_NAMES_H_
 
 #include <string_view>
 
@@ -21,4 +21,4 @@ inline constexpr std::string_view kTicksFailed = "quern_schedule_ticks_failed_to
 
 }  // namespace quern::metric_names
 
-#endif  // QUERN_CHANNEL_SCHEDULE_METRIC_NAMES_H_
+#endif  // QUERN_SCHEDULE_METRIC_NAMES_H_
