@@ -15,6 +15,8 @@ quern_cc_library(
   NAME admin
   HDRS
     include/quern/admin/internal/timeline_sources.h
+    include/quern/admin/limits.h
+    include/quern/admin/options.h
     include/quern/admin/server.h
   SRCS
     src/base/fields.cc

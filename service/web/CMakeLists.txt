@@ -29,12 +29,9 @@ quern_cc_library(
 quern_unit(quern_json descriptors COLD src/json/decoded_size src/json/message_json src/json/required_fields src/json/schema_descriptors src/json/text_fields src/json/typed_body)
 quern_unit(quern_json parser src/json/json_tree)
 
-# http_server: the server under both ports. Its options and limits are those of the admin port.
+# http_server: the server under both ports.
 quern_cc_library(
-  NAME http_server
-  HDRS
-    include/quern/admin/limits.h
-    include/quern/admin/options.h
+  NAME http_server PRIVATE
   SRCS
     src/base/budget.cc
     src/base/thread_pool.cc
@@ -48,7 +45,7 @@ quern_cc_library(
     src/http/request_parser.cc
     ${tls_source}
   DEPS quern::runtime
-  PRIVATE_DEPS quern::json quern::remoting quern::cluster quern::support absl::hash absl::strings absl::synchronization absl::time Boost::headers
+  PRIVATE_DEPS quern::json quern::remoting quern::support absl::hash absl::strings absl::synchronization absl::time Boost::headers
                Threads::Threads ${tls_deps})
 
 if(QUERN_BUILD_FUZZ)

@@ -11,6 +11,7 @@
 #include "front/routes.h"
 #include "http/http_rules.h"
 #include "http/http_server.h"
+#include "quern/admin/http_limits.h"
 #include "quern/admin/limits.h"
 #include "quern/runtime/logger.h"
 
@@ -60,7 +61,7 @@ class Server::Impl {
                                 .prefix = "admin",
                                 .body_bytes_max = kBodyBytesMax,
                                 .connections_max = kConnectionsMax,
-                                .idle_timeout = kConnectionPatience,
+                                .idle_timeout = kHttpPatience,
                                 .has_optional_tls = true},
               system.logger(), [this](HttpRequest request, Respond respond) {
                 routes_.Handle(std::move(request), std::move(respond));
@@ -85,7 +86,7 @@ class Server::Impl {
 Status Server::Impl::Start(remoting::Streams& streams, const Options& options) {
   Logger& logger = node_.system.logger();
   if (!options.listen.empty()) {
-    StatusOr<std::string> bound = http_->Listen(options);
+    StatusOr<std::string> bound = http_->Listen(ListenOptionsOf(options));
     if (!bound.ok()) return bound.status();
     address_ = *std::move(bound);
   }

@@ -18,7 +18,8 @@ Access::Access(const Options& options)
       takes_certificates_(!options.ca_file.empty()) {}
 
 StatusOr<std::unique_ptr<Access>> Access::Load(const Options& options) {
-  if (Status complete = CheckTlsFiles("admin", options); !complete.ok()) return complete;
+  if (Status complete = CheckTlsFiles("admin", ListenOptionsOf(options)); !complete.ok())
+    return complete;
   std::unique_ptr<Access> access(new Access(options));
   if (Status read = access->tokens_.Refresh(); !read.ok()) return read;
   return access;

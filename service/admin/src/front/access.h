@@ -13,6 +13,14 @@
 
 namespace quern::admin {
 
+inline ListenOptions ListenOptionsOf(const Options& options) {
+  return {.listen = options.listen,
+          .certificate_file = options.certificate_file,
+          .private_key_file = options.private_key_file,
+          .ca_file = options.ca_file,
+          .proxies = options.proxies};
+}
+
 class Access {
  public:
   // Reads the token file, and does so again when it changes.

@@ -11,7 +11,7 @@
 
 #include "base/text.h"
 #include "http/http_rules.h"
-#include "quern/admin/limits.h"
+#include "quern/admin/http_limits.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/json_text.h"
 #include "quern/runtime/internal/provider_error.h"
@@ -89,7 +89,7 @@ HttpResponse ErrorAnswer(const Status& error, unsigned status) {
     internal::AppendQuoted(value, &body);
   };
   add("code", absl::StatusCodeToString(error.code()));
-  add("message", CleanText(std::string(error.message()), kTextBytesMax));
+  add("message", CleanText(std::string(error.message()), kHttpErrorBytesMax));
   add("source", IsHandlerError(error) ? "handler" : "quern");
   add("field", std::string(error.GetPayload(kFieldPayload).value_or(absl::Cord())));
   add("reason", ReasonName(ReasonOf(error)));

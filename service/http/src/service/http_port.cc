@@ -22,7 +22,7 @@
 namespace quern {
 namespace {
 
-Status CheckHttpOptions(const HttpOptions& options, const admin::Options& listener) {
+Status CheckHttpOptions(const HttpOptions& options, const admin::ListenOptions& listener) {
   if (options.expose.empty()) {
     return absl::InvalidArgumentError(
         "http.listen: the program exposes nothing; list its protocols in http.expose");
@@ -85,11 +85,11 @@ class HttpPort::Impl {
 };
 
 Status HttpPort::Impl::Start() {
-  const admin::Options listener{.listen = options_.listen,
-                                .certificate_file = options_.certificate_file,
-                                .private_key_file = options_.private_key_file,
-                                .ca_file = options_.ca_file,
-                                .proxies = options_.proxies};
+  const admin::ListenOptions listener{.listen = options_.listen,
+                                      .certificate_file = options_.certificate_file,
+                                      .private_key_file = options_.private_key_file,
+                                      .ca_file = options_.ca_file,
+                                      .proxies = options_.proxies};
   if (Status valid = CheckHttpOptions(options_, listener); !valid.ok()) return valid;
   StatusOr<admin::ExposedApi> api = admin::ExposedApi::Of(options_.expose);
   if (!api.ok()) return api.status();

@@ -91,6 +91,15 @@ struct HttpResponse {
 
 inline constexpr size_t kUncountedBytes = 4 << 10;  // of each connection
 
+// Where a port listens, and with which certificate. The fields are those of its options.
+struct ListenOptions {
+  std::string listen = {};
+  std::string certificate_file = {};
+  std::string private_key_file = {};
+  std::string ca_file = {};
+  std::vector<std::string> proxies = {};
+};
+
 // The name and the limits of a server.
 struct HttpServerOptions {
   std::string name;    // in logs and errors: "the admin port"

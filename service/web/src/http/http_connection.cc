@@ -12,7 +12,6 @@
 #include "http/output_queue.h"
 #include "http/request_parser.h"
 #include "quern/admin/http_limits.h"
-#include "quern/admin/limits.h"
 
 namespace quern::admin {
 namespace {
@@ -45,7 +44,7 @@ class Connection final : private SetOwner,
     AwaitClient(is_idle                 ? Phase::kIdle
                 : phase_ == Phase::kNew ? phase_
                                         : Phase::kReading,
-                is_idle ? set->options().idle_timeout : kConnectionPatience);
+                is_idle ? set->options().idle_timeout : kHttpPatience);
     if (!is_idle) return Parse();
     // Asio tries a read at once. After the other connections it more often finds the next request.
     boost::asio::post(executor(), [self = shared_from_this()] { self->Read(); });
@@ -92,7 +91,7 @@ class Connection final : private SetOwner,
 
   static constexpr char kStopping[] = "this node is shutting down: try another one";
 
-  // A client that reads this much per kConnectionPatience keeps its connection.
+  // A client that reads this much per kHttpPatience keeps its connection.
   static constexpr size_t kWriteBytesMax = 64 << 10;
 
   Socket::executor_type executor() { return stream_->lowest_layer().get_executor(); }
@@ -165,7 +164,7 @@ class Connection final : private SetOwner,
     }
     if (parser_->is_done()) return Handle();
     if (request_bytes_ != 0 && phase_ == Phase::kIdle) {
-      AwaitClient(Phase::kReading, std::min(kConnectionPatience, set->options().idle_timeout));
+      AwaitClient(Phase::kReading, std::min(kHttpPatience, set->options().idle_timeout));
     }
     if (parser_->awaits_continue() && !std::exchange(has_continued_, true)) {
       is_writing_ = true;
@@ -189,7 +188,7 @@ class Connection final : private SetOwner,
     if (request_bytes_ != 0) {  // these bytes earn time, as with Apache's mod_reqtimeout
       deadline_ =
           std::min(deadline_ + Duration(std::chrono::seconds(bytes)) / int64_t{kHttpUploadRateMin},
-                   Clock::now() + kConnectionPatience);
+                   Clock::now() + kHttpPatience);
     }
     unparsed_.append(buffer_.data(), bytes);
     request_bytes_ += bytes;
@@ -229,7 +228,7 @@ class Connection final : private SetOwner,
     output_.AddResponse(response, keeps_alive_, is_head_, set->options().buffers.get(),
                         client_.holder);
     if (response.on_stream == nullptr || is_head_ || set->drains()) {
-      AwaitClient(Phase::kWriting, kConnectionPatience);
+      AwaitClient(Phase::kWriting, kHttpPatience);
       // The next request must not begin within the handler of this one.
       return is_in_handler_ || !unparsed_.empty() ? FlushSoon() : Flush();
     }
@@ -258,7 +257,7 @@ class Connection final : private SetOwner,
                               self->output_.Consume(written);
                               self->last_progress_ = Clock::now();
                               if (self->phase_ == Phase::kWriting)
-                                self->deadline_ = self->last_progress_ + kConnectionPatience;
+                                self->deadline_ = self->last_progress_ + kHttpPatience;
                               self->Flush();
                             });
     }

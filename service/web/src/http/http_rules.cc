@@ -48,7 +48,7 @@ std::string AdviceOnClearText(const std::string& prefix) {
          "_PROXIES";
 }
 
-Status CheckTlsFiles(const std::string& prefix, const Options& options) {
+Status CheckTlsFiles(const std::string& prefix, const ListenOptions& options) {
   if (options.certificate_file.empty() == options.private_key_file.empty() &&
       (!options.certificate_file.empty() || options.ca_file.empty())) {
     return absl::OkStatus();

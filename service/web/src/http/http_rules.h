@@ -6,7 +6,6 @@
 #include <string>
 
 #include "http/http.h"
-#include "quern/admin/options.h"
 #include "quern/runtime/status.h"
 
 namespace quern::admin {
@@ -20,7 +19,7 @@ bool IsCrossOrigin(const HttpRequest& request);
 unsigned HttpStatusOf(absl::StatusCode code);
 
 // Returns INVALID_ARGUMENT if a certificate or its key is missing. `prefix` is that of the options.
-Status CheckTlsFiles(const std::string& prefix, const Options& options);
+Status CheckTlsFiles(const std::string& prefix, const ListenOptions& options);
 
 // Returns the settings that keep the secrets of the port "admin" or "http" off the network.
 std::string AdviceOnClearText(const std::string& prefix);

@@ -20,11 +20,11 @@
 #include <boost/asio/steady_timer.hpp>
 
 #include "http/listener.h"
-#include "quern/cluster/wake_event.h"
 #include "quern/remoting/internal/address.h"
 #include "quern/remoting/internal/socket.h"
 #include "quern/remoting/internal/socket_file.h"
 #include "quern/runtime/internal/start_thread.h"
+#include "quern/support/futex.h"
 
 namespace quern::admin {
 namespace {
@@ -133,21 +133,20 @@ class HttpServer::Impl {
 
   void Drain(Duration timeout) {
     if (!loops_.back().runs()) return;
-    const auto drained = std::make_shared<Drained>();
-    drained->loops_left = loops_.size();
-    loops_.front().Post([this, drained] {
+    const auto undrained = std::make_shared<LoopCount>(static_cast<uint32_t>(loops_.size()));
+    loops_.front().Post([this, undrained] {
       for (const auto& listener : listeners_) listener->Close();
       for (size_t i = 0; i < loops_.size(); ++i) {
-        loops_[i].Post([this, drained, i] {
+        loops_[i].Post([this, undrained, i] {
           for (const auto& listener : listeners_) listener->connections(i).Drain();
-          NotifyWhenDrained(i, drained, kLinger);
+          NotifyWhenDrained(i, undrained, kLinger);
         });
       }
     });
     const Time deadline = TimeAfter(SystemClock().Now(), timeout);
-    for (Time now = SystemClock().Now(); drained->loops_left != 0 && now < deadline;
-         now = SystemClock().Now()) {
-      drained->event.Wait(deadline - now);
+    for (uint32_t left = *undrained; left != 0 && SystemClock().Now() < deadline;
+         left = *undrained) {
+      support::FutexWait(*undrained, left, deadline - SystemClock().Now());
     }
   }
 
@@ -162,12 +161,10 @@ class HttpServer::Impl {
   // the final close would be answered by a reset.
   static constexpr Duration kLinger = std::chrono::milliseconds(250);
 
-  struct Drained {
-    std::atomic<size_t> loops_left = 0;
-    cluster::WakeEvent event;
-  };
+  using LoopCount = std::atomic<uint32_t>;
 
-  void NotifyWhenDrained(size_t loop, const std::shared_ptr<Drained>& drained, Duration linger) {
+  void NotifyWhenDrained(size_t loop, const std::shared_ptr<LoopCount>& undrained,
+                         Duration linger) {
     constexpr Duration kStep = std::chrono::milliseconds(5);
     size_t open = 0;
     size_t busy = 0;
@@ -176,11 +173,11 @@ class HttpServer::Impl {
       busy += listener->connections(loop).busy();
     }
     if (open == 0 || linger <= Duration::zero()) {
-      --drained->loops_left;
-      return drained->event.Signal();
+      --*undrained;
+      return support::FutexWake(undrained.get());
     }
     loops_[loop].After(kStep, [=, this] {
-      NotifyWhenDrained(loop, drained, busy != 0 ? kLinger : linger - kStep);
+      NotifyWhenDrained(loop, undrained, busy != 0 ? kLinger : linger - kStep);
     });
   }
 
@@ -196,7 +193,7 @@ HttpServer::HttpServer(HttpServerOptions options, Logger& logger, HttpHandler ha
     : impl_(std::make_unique<Impl>(std::move(options), logger, std::move(handler))) {}
 HttpServer::~HttpServer() { Stop(); }
 
-StatusOr<std::string> HttpServer::Listen(const Options& options) {
+StatusOr<std::string> HttpServer::Listen(const ListenOptions& options) {
   StatusOr<StreamMaker> streams = options.certificate_file.empty()
                                       ? StreamMaker()
                                       : TlsStreams(options, impl_->options(), impl_->logger());

@@ -8,7 +8,6 @@
 #include <string>
 
 #include "http/http.h"
-#include "quern/admin/options.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
@@ -35,9 +34,9 @@ class HttpServer {
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
-  // Listens on Options::listen, with TLS if there is a certificate, and returns the address that it has
+  // Listens on ListenOptions::listen, with TLS if there is a certificate, and returns the address that it has
   // got. Call it before Start(). The errors are those of Server::Start().
-  StatusOr<std::string> Listen(const Options& options);
+  StatusOr<std::string> Listen(const ListenOptions& options);
 
   // Listens on an abstract Unix socket (unix(7)). Call it before Start().
   //   ALREADY_EXISTS  The name is taken.

@@ -6,7 +6,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
 
-#include "quern/admin/limits.h"
+#include "quern/admin/http_limits.h"
 
 namespace quern::admin {
 namespace {
@@ -30,7 +30,7 @@ std::string_view TakeAuthority(std::string_view& target) {
 
 RequestParser::RequestParser(const HttpServerOptions& options, HttpRequest& request)
     : options_(options), request_(request) {
-  header_limit(kHeaderBytesMax);
+  header_limit(kHttpHeaderBytesMax);
   body_limit(options.body_bytes_max);
   for (std::string* text : {&request.body, &request.host, &request.origin, &request.authorization,
                             &request.content_type, &request.upgrade}) {
@@ -46,18 +46,19 @@ std::optional<RequestParser::Refusal> RequestParser::Parse(std::string& bytes) {
     const size_t more = put(boost::asio::buffer(bytes) + parsed, error);
     parsed += more;
     // Beast's own limit forgets the lines that an earlier call has parsed.
-    if (in_header && (header_bytes_ += more) > kHeaderBytesMax) error = http::error::header_limit;
+    if (in_header && (header_bytes_ += more) > kHttpHeaderBytesMax)
+      error = http::error::header_limit;
   }
   bytes.erase(0, parsed);
   if (error && error != http::error::need_more) return RefusalOf(error);
   // Beast limits neither the extensions of a chunk nor trailers.
-  if (!is_done() && bytes.size() > kHeaderBytesMax) return RefusalOf(http::error::header_limit);
+  if (!is_done() && bytes.size() > kHttpHeaderBytesMax) return RefusalOf(http::error::header_limit);
   return std::nullopt;
 }
 
 RequestParser::Refusal RequestParser::RefusalOf(const Error& error) const {
   if (error == http::error::header_limit)
-    return {431, absl::StrCat("the headers exceed ", kHeaderBytesMax, " bytes")};
+    return {431, absl::StrCat("the headers exceed ", kHttpHeaderBytesMax, " bytes")};
   if (error == http::error::body_limit)
     return {413, absl::StrCat("the body exceeds ", options_.body_bytes_max, " bytes")};
   return {400,

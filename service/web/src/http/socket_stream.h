@@ -17,7 +17,6 @@
 #include <boost/asio/io_context.hpp>
 
 #include "http/http.h"
-#include "quern/admin/options.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
 
@@ -49,7 +48,7 @@ using StreamMaker = std::function<std::unique_ptr<SocketStream>(Socket)>;
 // Returns a thread-safe maker of TLS streams. It reads the files of `options` again when they change, and
 // warns of those that it cannot use and of a certificate that has expired.
 //   INVALID_ARGUMENT  A file cannot be used, or this build has no TLS.
-StatusOr<StreamMaker> TlsStreams(const Options& options, const HttpServerOptions& server,
+StatusOr<StreamMaker> TlsStreams(const ListenOptions& options, const HttpServerOptions& server,
                                  Logger& logger);
 
 }  // namespace quern::admin

@@ -171,8 +171,8 @@ Status UseRevocationLists(SSL_CTX* native, const HttpServerOptions& server) {
   return absl::OkStatus();
 }
 
-StatusOr<std::unique_ptr<TlsContext>> Load(const Options& options, const HttpServerOptions& server,
-                                           Logger& logger) {
+StatusOr<std::unique_ptr<TlsContext>> Load(const ListenOptions& options,
+                                           const HttpServerOptions& server, Logger& logger) {
   auto context = support::NewTlsContext(support::TlsProfile::kOutward);
   if (!context.ok()) return context.status();
   SSL_CTX* const native = context->release();
@@ -201,7 +201,7 @@ StatusOr<std::unique_ptr<TlsContext>> Load(const Options& options, const HttpSer
 
 }  // namespace
 
-StatusOr<StreamMaker> TlsStreams(const Options& options, const HttpServerOptions& server,
+StatusOr<StreamMaker> TlsStreams(const ListenOptions& options, const HttpServerOptions& server,
                                  Logger& logger) {
   remoting::Reloaded<TlsContext> context(
       {options.certificate_file, options.private_key_file, options.ca_file},

@@ -4,7 +4,7 @@
 
 namespace quern::admin {
 
-StatusOr<StreamMaker> TlsStreams(const Options& /*options*/, const HttpServerOptions& server,
+StatusOr<StreamMaker> TlsStreams(const ListenOptions& /*options*/, const HttpServerOptions& server,
                                  Logger& /*logger*/) {
   return absl::InvalidArgumentError(server.prefix +
                                     ".certificate_file needs a build with QUERN_BUILD_TLS");

@@ -1,5 +1,4 @@
-// Limits of the HTTP port (docs/use/http.md). Its options have further ones, and it shares the size of
-// headers and the patience with slow clients with the admin port (limits.h).
+// Limits of the HTTP port (docs/use/http.md). Its options have further ones.
 
 #ifndef QUERN_ADMIN_HTTP_LIMITS_H_
 #define QUERN_ADMIN_HTTP_LIMITS_H_
@@ -10,6 +9,15 @@
 #include "quern/runtime/clock.h"
 
 namespace quern {
+
+// The request line and the headers of a request, also on the admin port. Larger ones get the status 431.
+inline constexpr size_t kHttpHeaderBytesMax = 16 << 10;
+
+// The time for which a connection may send one request or read one response, and may be idle on the admin port.
+inline constexpr Duration kHttpPatience = std::chrono::seconds(10);
+
+// The message of an error. A longer one is cut.
+inline constexpr size_t kHttpErrorBytesMax = 4 << 10;
 
 // Objects and lists within each other, in the JSON that is read.
 inline constexpr int kJsonDepthMax = 64;

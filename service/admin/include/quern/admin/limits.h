@@ -1,4 +1,5 @@
-// Limits of the admin port (docs/operate/admin.md).
+// Limits of the admin port (docs/operate/admin.md). It shares the size of headers and the patience with
+// slow clients with the HTTP port.
 
 #ifndef QUERN_ADMIN_LIMITS_H_
 #define QUERN_ADMIN_LIMITS_H_
@@ -10,14 +11,8 @@
 
 namespace quern::admin {
 
-// The request line and the headers of an HTTP request. Larger ones get the status 431.
-inline constexpr size_t kHeaderBytesMax = 16 << 10;
-
 // The body of an HTTP request. A larger one gets the status 413.
 inline constexpr size_t kBodyBytesMax = 128 << 10;
-
-// The time for which a connection may be idle, send one request, or read one response.
-inline constexpr Duration kConnectionPatience = std::chrono::seconds(10);
 
 // Connections per listener. A further one replaces the one that has waited longest for its client.
 inline constexpr size_t kConnectionsMax = 64;
