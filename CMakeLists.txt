@@ -39,7 +39,7 @@ include(fibers)
 set(modules runtime/support runtime)
 if(QUERN_BUILD_CLUSTER)
   set(modules proto ${modules} remoting remoting/gossip cluster cluster/channel datacenter
-              service/durable service/web service/http service/admin service/node)
+              service/durable service/http service/admin service/node)
 endif()
 foreach(module ${modules})
   add_subdirectory(${module})

@@ -42,7 +42,7 @@ quern_cc_library(
 quern_unit(quern_admin methods COLD src/methods src/cluster)
 quern_unit(quern_admin timeline COLD src/timeline src/local/timeline src/local/given_up_actors)
 quern_unit(quern_admin reports COLD src/)
-quern_include_sources(quern_admin service/web)
+quern_include_sources(quern_admin service/http)
 
 # otlp: sends spans to a collector of OpenTelemetry.
 quern_cc_library(

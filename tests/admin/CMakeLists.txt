@@ -6,7 +6,7 @@ quern_cc_test(
        ${PROJECT_SOURCE_DIR}/service/admin/fuzz/request_fuzz.cc
   DEPS quern::admin quern::admin_proto quern::channel_actors quern::runtime_testing)
 target_include_directories(quern_admin_test PRIVATE ${PROJECT_SOURCE_DIR}/service/admin/fuzz)
-quern_include_sources(quern_admin_test service/admin service/web service/durable cluster/channel)
+quern_include_sources(quern_admin_test service/admin service/http service/durable cluster/channel)
 
 quern_cc_binary(NAME quern_admin_node SRCS node.cc DEPS quern::node quern::admin_proto)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

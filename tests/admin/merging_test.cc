@@ -9,13 +9,13 @@
 #include <gtest/gtest.h>
 
 #include "base/fields.h"
-#include "base/text.h"
 #include "front/json_api.h"
 #include "methods/member_servers.h"
 #include "methods/method.h"
 #include "methods/wait_graph.h"
 #include "quern/runtime/random.h"
 #include "request_fuzz.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

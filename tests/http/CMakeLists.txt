@@ -4,7 +4,7 @@ quern_cc_test(
   SRCS json_test.cc keyed_call_test.cc listener_test.cc ${PROJECT_SOURCE_DIR}/service/http/fuzz/call_fuzz.cc ../examples/service_test.cc
   DEPS quern::node quern::runtime_testing Boost::headers)
 target_include_directories(quern_http_test PRIVATE ${PROJECT_SOURCE_DIR}/service/http/fuzz ../runtime)
-quern_include_sources(quern_http_test service/http service/web)
+quern_include_sources(quern_http_test service/http)
 
 quern_cc_binary(NAME quern_http_node SRCS node.cc routes.cc DEPS quern::node protobuf::libprotobuf UNOPTIMISED)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

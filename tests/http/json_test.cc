@@ -11,15 +11,15 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/budget.h"
 #include "call_fuzz.h"
 #include "every_type.h"
 #include "json/required_fields.h"
+#include "port/exposed_api.h"
 #include "quern/http.h"
 #include "quern/quern.h"
 #include "quern/runtime/random.h"
 #include "quern/testing/status_matchers.h"
-#include "service/exposed_api.h"
+#include "server/budget.h"
 
 namespace quern::testing::json_test {
 

@@ -11,11 +11,11 @@
 #include <absl/synchronization/notification.h>
 #include <gtest/gtest.h>
 
-#include "http/http_server.h"
 #include "quern/admin/http_port.h"
 #include "quern/http.h"
 #include "quern/remoting/internal/socket.h"
 #include "quern/runtime/system.h"
+#include "server/http_server.h"
 
 namespace quern::admin {
 namespace {

@@ -6,7 +6,7 @@ quern_cc_test(
   NAME quern_service_metrics_test
   SRCS app_settings_test.cc call_metrics_test.cc state_marks_test.cc ../examples/service_metrics_test.cc
   DEPS quern::node quern::admin_proto quern::runtime_testing absl::strings)
-target_include_directories(quern_service_metrics_test PRIVATE ${PROJECT_SOURCE_DIR}/service/admin/src ${PROJECT_SOURCE_DIR}/service/web/src ${PROJECT_SOURCE_DIR}/service/node/src
+target_include_directories(quern_service_metrics_test PRIVATE ${PROJECT_SOURCE_DIR}/service/admin/src ${PROJECT_SOURCE_DIR}/service/http/src ${PROJECT_SOURCE_DIR}/service/node/src
                                                               ${PROJECT_SOURCE_DIR}/runtime/src)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

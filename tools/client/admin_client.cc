@@ -9,7 +9,7 @@
 #include "quern/admin/v1/admin.pb.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/utf8.h"
-#include "service/web/src/base/protobuf_versions.h"
+#include "service/http/src/json/protobuf_versions.h"
 #include "tools/client/http.h"
 #include "tools/output/text.h"
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 # Arrows run one way: a module includes itself and those before it. The target runtime_base lies below all of them.
 FOLDERS = ("runtime/support", "runtime", "remoting", "remoting/gossip", "cluster", "cluster/channel", "datacenter",
-           "service/durable", "service/web", "service/http", "service/admin", "service/node")
+           "service/durable", "service/http", "service/admin", "service/node")
 MODULES = tuple(folder.rpartition("/")[2] for folder in FOLDERS)
 
 
@@ -44,7 +44,7 @@ class Fence:
 FENCES = (
     Fence("Boost.Fiber and Boost.Context", r"^boost/(fiber|context)/", ("runtime/src/",)),
     Fence("Asio and Beast", r"^boost/(asio|beast)\b",
-          ("remoting/src/asio/", "service/web/src/http/",
+          ("remoting/src/asio/", "service/http/src/server/",
            "remoting/include/quern/remoting/asio_", "tests/remoting/asio_bridge_test.cc", "tests/remoting/stream/",
            "tests/remoting/transport/")),
     Fence("zstd", r"^zstd(_errors)?\.h$", ("samples/", "remoting/src/compression/")),
@@ -52,7 +52,7 @@ FENCES = (
     Fence("snappy", r"^snappy", ("remoting/src/compression/",)),
     Fence("OpenSSL", r"^openssl/",
           ("remoting/src/security/", "remoting/src/asio/websocket/", "tools/secrets/", "cluster/providers/nats/src/", "tests/remoting/security/",
-           "service/web/src/http/tls_stream.cc", "remoting/gossip/src/seal/",
+           "service/http/src/server/tls_stream.cc", "remoting/gossip/src/seal/",
            "cluster/providers/etcd/src/tls_client.cc", "tests/cluster/nats/openssl_exit_test.cc", "runtime/support/src/nats/tls_watch.cc",
            "runtime/support/include/quern/support/openssl.h", "runtime/support/src/openssl.cc", "runtime/support/src/tls.cc", "runtime/support/src/x509.cc")),
     Fence("nghttp2", r"^nghttp2/", ("cluster/providers/etcd/src/grpc_connection.cc",)),
@@ -238,11 +238,11 @@ EXCEPTIONS = (
     Exception_("clock", "runtime/src/scheduler/idle_loop.cc", "limits that Boost's own primitives set"),
     Exception_("throw", "runtime/src/memory/magazine.cc", "out of memory, as operator new says it"),
     Exception_("throw", "runtime/src/memory/fiber_stack.cc", "no memory for a stack, as Boost.Context wants it; caught in runner_pool.cc"),
-    Exception_("thread", "service/web/src/base/", "requests block, and must be answered while the workers are held"),
-    Exception_("thread", "service/http/src/service/topic_feed.h", "it reads a subscription of any type, without a worker"),
-    Exception_("thread_local", "service/web/src/http/output_queue.cc", "the threads of a server run no fibers"),
+    Exception_("thread", "service/http/src/server/", "requests block, and must be answered while the workers are held"),
+    Exception_("thread", "service/http/src/port/topic_feed.h", "it reads a subscription of any type, without a worker"),
+    Exception_("thread_local", "service/http/src/server/output_queue.cc", "the threads of a server run no fibers"),
     Exception_("environment", "service/node/src/options/data_folder.cc", "a configuration file names the variable"),
-    Exception_("thread", "service/web/src/http/http_server.cc", "probes must be answered while every other thread is busy"),
+    Exception_("thread", "service/http/src/server/http_server.cc", "probes must be answered while every other thread is busy"),
     Exception_("clock", "service/admin/src/base/process_usage.cc", "it reads CPU time, which no Clock has"),
     Exception_("thread", "service/node/src/state_store/separate_guard.h", "an audit blocks, and activations wait for it"),
     Exception_("thread", "runtime/providers/postgres/", "blocking calls of the library"),
@@ -332,8 +332,8 @@ EXCEPTIONS = (
     Exception_("callback guard", "remoting/gossip/src/messaging/callback_gate.h", "it schedules a handler, and a public header names the class"),
     Exception_("JSON escaping", "service/node/src/options/shown_text.cc", "escapes for a terminal and for TOML"),
     Exception_("JSON escaping", "tools/output/text.cc", "it escapes the characters that control a terminal"),
-    Exception_("error text", "service/http/src/service/answers.cc", "a program's own error may quote a provider's, and then lacks its mark"),
-    Exception_("error text", "service/web/src/base/protobuf_versions.h", "protobuf's texts enter here"),
+    Exception_("error text", "service/http/src/port/answers.cc", "a program's own error may quote a provider's, and then lacks its mark"),
+    Exception_("error text", "service/http/src/json/protobuf_versions.h", "protobuf's texts enter here"),
     Exception_("error text", "cluster/providers/etcd/src/etcd_error.cc", "etcd's texts enter here"),
     Exception_("error text", "service/admin/src/cluster/peer_calls.cc", "it shortens the text for display"),
     Exception_("error text", "remoting/gossip/src/carrier/network_carrier.cc", "it respells the name of an option for display"),

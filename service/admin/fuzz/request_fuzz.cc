@@ -7,11 +7,11 @@
 #include <variant>
 #include <vector>
 
-#include "base/text.h"
 #include "front/json_api.h"
 #include "json/message_json.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/utf8.h"
+#include "text/text.h"
 
 namespace quern::admin {
 

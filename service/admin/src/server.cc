@@ -9,11 +9,11 @@
 
 #include "cluster/peer_server.h"
 #include "front/routes.h"
-#include "http/http_rules.h"
-#include "http/http_server.h"
-#include "quern/admin/http_limits.h"
 #include "quern/admin/limits.h"
+#include "quern/http/limits.h"
 #include "quern/runtime/logger.h"
+#include "server/http_rules.h"
+#include "server/http_server.h"
 
 namespace quern::admin {
 namespace {

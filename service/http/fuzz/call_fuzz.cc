@@ -4,13 +4,13 @@
 #include <string>
 
 #include "every_type.h"
-#include "http/request_parser.h"
+#include "port/answers.h"
+#include "port/call_request.h"
+#include "port/history_streams.h"
 #include "quern/json.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/json_writer.h"
-#include "service/answers.h"
-#include "service/call_request.h"
-#include "service/history_streams.h"
+#include "server/request_parser.h"
 
 namespace quern::admin {
 namespace {

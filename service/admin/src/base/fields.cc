@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <vector>
 
-#include "base/text.h"
 #include "quern/admin/limits.h"
 #include "quern/admin/v1/admin.pb.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

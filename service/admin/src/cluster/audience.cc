@@ -6,9 +6,9 @@
 
 #include <absl/strings/match.h>
 
-#include "base/text.h"
 #include "local/timeline.h"
 #include "quern/runtime/internal/named_kind.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -8,8 +8,8 @@
 
 #include "base/fields.h"
 #include "base/process_usage.h"
-#include "base/text.h"
 #include "quern/runtime/network_port.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

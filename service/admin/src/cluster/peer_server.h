@@ -11,9 +11,9 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
-#include "base/thread_pool.h"
 #include "cluster/cluster_api.h"
 #include "quern/remoting/stream_listener.h"
+#include "server/thread_pool.h"
 
 namespace quern::admin {
 

@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "http/http_rules.h"
 #include "quern/remoting/internal/peer_users.h"
+#include "server/http_rules.h"
 
 namespace quern::admin {
 

@@ -6,10 +6,10 @@
 
 #include <memory>
 
-#include "http/http.h"
 #include "quern/admin/options.h"
 #include "quern/remoting/internal/bearer_tokens.h"
 #include "quern/remoting/internal/reloaded.h"
+#include "server/http.h"
 
 namespace quern::admin {
 

@@ -11,12 +11,12 @@
 #include <google/protobuf/util/json_util.h>
 
 #include "base/fields.h"
-#include "base/protobuf_versions.h"
-#include "base/text.h"
-#include "http/http_rules.h"
+#include "json/protobuf_versions.h"
 #include "json/typed_body.h"
 #include "quern/runtime/internal/utf8.h"
 #include "quern/runtime/utf8_text.h"
+#include "server/http_rules.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

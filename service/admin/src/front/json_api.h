@@ -5,8 +5,8 @@
 
 #include <memory>
 
-#include "http/http.h"
 #include "methods/method.h"
+#include "server/http.h"
 
 namespace quern::admin {
 

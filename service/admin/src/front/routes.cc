@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "base/text.h"
 #include "front/dashboard_files.h"
 #include "front/json_api.h"
 #include "local/node_metrics.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -9,10 +9,10 @@
 #include <utility>
 #include <variant>
 
-#include "base/thread_pool.h"
 #include "cluster/cluster_api.h"
 #include "front/access.h"
-#include "http/http.h"
+#include "server/http.h"
+#include "server/thread_pool.h"
 
 namespace quern::admin {
 

@@ -8,7 +8,6 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 
-#include "base/text.h"
 #include "quern/admin/limits.h"
 #include "quern/cluster/events.h"
 #include "quern/cluster/process_id.h"
@@ -16,6 +15,7 @@
 #include "quern/runtime/lifecycle_events.h"
 #include "quern/runtime/system.h"
 #include "quern/support/cause.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

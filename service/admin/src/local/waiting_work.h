@@ -12,8 +12,8 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
-#include "base/thread_pool.h"
 #include "quern/admin/server.h"
+#include "server/thread_pool.h"
 
 namespace quern::admin {
 

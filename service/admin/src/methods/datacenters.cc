@@ -11,8 +11,8 @@
 #include <absl/strings/match.h>
 #include <absl/strings/str_join.h>
 
-#include "base/text.h"
 #include "local/home_state.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "base/text.h"
 #include "methods/method.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -8,9 +8,9 @@
 #include <map>
 #include <tuple>
 
-#include "base/text.h"
 #include "methods/own_parts.h"
 #include "methods/wait_graph.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

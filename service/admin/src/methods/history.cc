@@ -12,9 +12,9 @@
 #include <absl/strings/str_format.h>
 
 #include "base/fields.h"
-#include "base/text.h"
 #include "methods/losses.h"
 #include "methods/method.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <tuple>
 
-#include "base/text.h"
 #include "methods/method.h"
 #include "methods/own_parts.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

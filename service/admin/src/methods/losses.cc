@@ -8,8 +8,8 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 
-#include "base/text.h"
 #include "methods/problem_list.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

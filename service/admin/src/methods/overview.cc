@@ -9,7 +9,6 @@
 
 #include <absl/strings/str_cat.h>
 
-#include "base/text.h"
 #include "local/node_metrics.h"
 #include "methods/datacenters.h"
 #include "methods/losses.h"
@@ -20,6 +19,7 @@
 #include "quern/runtime/call_metrics.h"
 #include "quern/runtime/metric_names.h"
 #include "quern/version.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -14,9 +14,9 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 
-#include "base/text.h"
 #include "quern/channel/internal/durable_checks.h"
 #include "quern/channel/internal/parking.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -13,10 +13,10 @@
 #include <absl/synchronization/mutex.h>
 #include <absl/time/time.h>
 
-#include "base/text.h"
 #include "json/plain_json.h"
 #include "quern/cluster/wake_event.h"
 #include "quern/runtime/codec.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/text.h"
 #include "methods/method.h"
+#include "text/text.h"
 
 namespace quern::admin {
 

@@ -13,7 +13,6 @@
 #include <absl/strings/str_split.h>
 
 #include "base/process_usage.h"
-#include "base/text.h"
 #include "methods/durable_problems.h"
 #include "methods/losses.h"
 #include "methods/member_servers.h"
@@ -29,6 +28,7 @@
 #include "quern/cluster/events.h"
 #include "quern/datacenter/global_plane_health.h"
 #include "quern/remoting/internal/socket.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

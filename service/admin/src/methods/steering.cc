@@ -3,10 +3,10 @@
 #include <chrono>
 #include <optional>
 
-#include "base/text.h"
 #include "methods/method.h"
 #include "quern/runtime/end_by_force.h"
 #include "quern/runtime/log_levels.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -6,10 +6,10 @@
 
 #include <absl/synchronization/notification.h>
 
-#include "base/text.h"
 #include "methods/problem_list.h"
 #include "quern/cluster/internal/store_guards.h"
 #include "quern/runtime/internal/loss_id.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -6,13 +6,13 @@
 
 #include <absl/strings/str_cat.h>
 
-#include "base/text.h"
 #include "json/message_json.h"
 #include "methods/method.h"
 #include "methods/prepared_message.h"
 #include "quern/json.h"
 #include "quern/runtime/histogram.h"
 #include "quern/support/cause.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

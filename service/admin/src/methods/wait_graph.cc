@@ -8,8 +8,8 @@
 #include <absl/strings/match.h>
 #include <absl/strings/str_replace.h>
 
-#include "base/text.h"
 #include "quern/cluster/actor_address.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -9,7 +9,6 @@
 #include <absl/strings/str_cat.h>
 
 #include "base/fields.h"
-#include "base/text.h"
 #include "json/state_json.h"
 #include "methods/method.h"
 #include "methods/store_loss.h"
@@ -20,6 +19,7 @@
 #include "quern/runtime/internal/layout.h"
 #include "quern/runtime/internal/quarantine.h"
 #include "quern/workflow/internal/record.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

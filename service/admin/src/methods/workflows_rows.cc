@@ -6,8 +6,8 @@
 #include <tuple>
 #include <vector>
 
-#include "base/text.h"
 #include "quern/admin/limits.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

@@ -3,13 +3,13 @@
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_cat.h>
 
-#include "base/text.h"
 #include "quern/cluster/internal/blocking_calls.h"
 #include "quern/runtime/internal/encoded_target.h"
 #include "quern/runtime/internal/handler_access.h"
 #include "quern/runtime/internal/record_format.h"
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/network_port.h"
+#include "text/text.h"
 
 namespace quern::admin {
 namespace {

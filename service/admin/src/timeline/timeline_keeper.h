@@ -14,9 +14,9 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
-#include "base/thread_pool.h"
 #include "quern/admin/internal/timeline_sources.h"
 #include "quern/cluster/wake_event.h"
+#include "server/thread_pool.h"
 #include "timeline/timeline_record.h"
 
 namespace quern::admin {

@@ -16,9 +16,9 @@
 #include <utility>
 #include <vector>
 
-#include "quern/admin/http_options.h"
-#include "quern/admin/http_routes.h"
 #include "quern/channel/system_topics.h"
+#include "quern/http/options.h"
+#include "quern/http/routes.h"
 #include "quern/runtime/call_headers.h"
 #include "quern/runtime/internal/wire_table.h"
 #include "quern/runtime/protocol.h"

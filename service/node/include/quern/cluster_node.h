@@ -60,13 +60,13 @@
 #include <utility>
 #include <vector>
 
-#include "quern/admin/http_options.h"
 #include "quern/admin/options.h"
 #include "quern/app_setting.h"
 #include "quern/cluster/events.h"
 #include "quern/cluster/limits.h"
 #include "quern/cluster/node_gossip_options.h"
 #include "quern/cluster_member.h"
+#include "quern/http/options.h"
 #include "quern/remoting/streams.h"
 #include "quern/remoting/wire_options.h"
 #include "quern/runtime/clock.h"

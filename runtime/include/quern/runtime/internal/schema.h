@@ -16,7 +16,7 @@
 namespace quern::internal {
 
 // The order matters: numbers come first, and what may be absent or repeated comes last. A new
-// kind also needs its JSON in runtime/src/json and service/web/src/json.
+// kind also needs its JSON in runtime/src/json and service/http/src/json.
 enum class SchemaKind : uint8_t {
   kRefused,  // cannot be encoded
   // Varints.

@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-#include "quern/admin/http_options.h"
+#include "quern/http/options.h"
 #include "quern/runtime/status.h"
 
 namespace quern {

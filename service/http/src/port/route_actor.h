@@ -1,0 +1,26 @@
+// Runs the function of a route for one request, as the handler of an actor that ends with it. Thread-safe.
+
+#ifndef QUERN_HTTP_SRC_PORT_ROUTE_ACTOR_H_
+#define QUERN_HTTP_SRC_PORT_ROUTE_ACTOR_H_
+
+#include <memory>
+#include <string>
+
+#include "port/exposed_api.h"
+#include "quern/runtime/internal/encoded_target.h"
+
+namespace quern::admin {
+
+struct RouteJob {
+  Exposed route;
+  HttpCall call;
+  std::string key;       // the idempotency key of the request, or empty
+  HttpReply reply = {};  // is set when the actor has answered OK
+};
+
+// Returns the actor, which takes one ask of its only message. It shares the job with its caller.
+StatusOr<internal::EncodedTarget> SpawnRouteActor(System& system, std::shared_ptr<RouteJob> job);
+
+}  // namespace quern::admin
+
+#endif  // QUERN_HTTP_SRC_PORT_ROUTE_ACTOR_H_

@@ -1,0 +1,21 @@
+// One connection of the HTTP server. It reads a request, lets the handler answer, writes the response, and
+// begins again. Its pending operations own it. Used on the thread of its socket only.
+
+#ifndef QUERN_HTTP_SRC_SERVER_HTTP_CONNECTION_H_
+#define QUERN_HTTP_SRC_SERVER_HTTP_CONNECTION_H_
+
+#include <memory>
+
+#include "server/connection_set.h"
+#include "server/http.h"
+#include "server/socket_stream.h"
+
+namespace quern::admin {
+
+// Starts to read.
+void StartConnection(std::unique_ptr<SocketStream> stream, HttpClient client,
+                     std::shared_ptr<ConnectionSet> set);
+
+}  // namespace quern::admin
+
+#endif  // QUERN_HTTP_SRC_SERVER_HTTP_CONNECTION_H_

@@ -1,0 +1,13 @@
+// Implements TlsStreams() in a build without OpenSSL.
+
+#include "server/socket_stream.h"
+
+namespace quern::admin {
+
+StatusOr<StreamMaker> TlsStreams(const ListenOptions& /*options*/, const HttpServerOptions& server,
+                                 Logger& /*logger*/) {
+  return absl::InvalidArgumentError(server.prefix +
+                                    ".certificate_file needs a build with QUERN_BUILD_TLS");
+}
+
+}  // namespace quern::admin
