@@ -89,7 +89,7 @@ TEST(MergingTest, TheOverviewOfFiveThousandNodesIsOnePage) {
   }
 
   kOverview.reduce(request, merged);
-  const HttpResponse page = PageResponse(kOverview, request, merged);
+  const http::HttpResponse page = PageResponse(kOverview, request, merged);
 
   EXPECT_EQ(page.status, 200U);
   EXPECT_LE(page.body.size(), kAnswerBytesMax);
@@ -118,9 +118,9 @@ TEST(RequestFuzzTest, MutatedRequestsAreReadOrRefused) {
 }
 
 TEST(TextTest, ACutTextStaysUtf8) {
-  EXPECT_EQ(CleanText("ääää", 8), "ääää");
-  EXPECT_EQ(CleanText("äääää", 8), "ää...");
-  EXPECT_EQ(CleanText("a\xc3", 8), "a?");
+  EXPECT_EQ(http::CleanText("ääää", 8), "ääää");
+  EXPECT_EQ(http::CleanText("äääää", 8), "ää...");
+  EXPECT_EQ(http::CleanText("a\xc3", 8), "a?");
 }
 
 TEST(MemberServersTest, NamesTheListedNodesThatAreNotUp) {
@@ -134,8 +134,8 @@ TEST(MemberServersTest, NamesTheListedNodesThatAreNotUp) {
 }
 
 TEST(MethodTest, TheDefaultTimeoutComesFromTheOptionOfItsRpc) {
-  EXPECT_EQ(Milliseconds(kAsk.default_timeout()), 5000);
-  EXPECT_EQ(Milliseconds(kStack.default_timeout()), 2000);
+  EXPECT_EQ(http::Milliseconds(kAsk.default_timeout()), 5000);
+  EXPECT_EQ(http::Milliseconds(kStack.default_timeout()), 2000);
   EXPECT_EQ(kOverview.default_timeout(), kAnswerTimeDefault);
 }
 

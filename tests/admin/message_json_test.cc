@@ -70,7 +70,7 @@ struct quern::Codec<shop::Money> {
   }
 };
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 using ::testing::AllOf;
@@ -268,4 +268,4 @@ TEST(MessageJsonTest, AWrongBodyIsRefusedWithAnExample) {
 }
 
 }  // namespace
-}  // namespace quern::admin
+}  // namespace quern::http

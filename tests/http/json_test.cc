@@ -132,10 +132,10 @@ struct LinkApi : Protocol<void(Link), Echo(Echo)> {
 };
 
 TEST(ExposedApiTest, AMessageWithARefCannotBeExposed) {
-  EXPECT_THAT(std::string(admin::ExposedApi::Of({Expose<LinkApi>()}).status().message()),
+  EXPECT_THAT(std::string(http::ExposedApi::Of({Expose<LinkApi>()}).status().message()),
               HasSubstr("has a Ref"));
-  EXPECT_THAT(admin::ExposedApi::Of({Expose<LinkApi, Echo>()}).status(), IsOk());
-  EXPECT_FALSE(admin::ExposedApi::Of({Expose<LinkApi, Echo>("quern.schedule")}).ok());
+  EXPECT_THAT(http::ExposedApi::Of({Expose<LinkApi, Echo>()}).status(), IsOk());
+  EXPECT_FALSE(http::ExposedApi::Of({Expose<LinkApi, Echo>("quern.schedule")}).ok());
 }
 
 TEST(JsonTest, ADayIsTheDateAsItIsWritten) {
@@ -181,7 +181,7 @@ TEST(JsonTest, RequiredFieldsMustBeThereAndUnknownOnesMayBeIgnored) {
   EXPECT_FALSE(FromJson<std::vector<Street>>(more).ok());
   EXPECT_TRUE(FromJson<std::vector<Street>>(more, {.ignores_unknown_fields = true}).ok());
   EXPECT_THAT(FromJson<Misspelt>("{}").status().ToString(), HasSubstr("names nmae"));
-  EXPECT_FALSE(admin::EncodeTypedBody(quern::internal::WireFormOf<Street>(), "{}").ok());
+  EXPECT_FALSE(http::EncodeTypedBody(quern::internal::WireFormOf<Street>(), "{}").ok());
 }
 
 struct Visit {
@@ -197,11 +197,11 @@ struct Tour {
 };
 
 TEST(JsonTest, RequiredFieldsMustBeInProtobufToo) {
-  const auto json = admin::PlainJson::For(quern::internal::WireFormOf<Tour>()).value();
+  const auto json = http::PlainJson::For(quern::internal::WireFormOf<Tour>()).value();
   const auto check = [&](const Tour& tour) {
     std::string bytes;
     Codec<Tour>::Encode(tour, &bytes);
-    const std::string text(admin::CheckRequiredFields(*json.shape(), bytes).message());
+    const std::string text(http::CheckRequiredFields(*json.shape(), bytes).message());
     return text.substr(0, text.find(':'));
   };
   const Street zeros{"", 0};
@@ -214,7 +214,7 @@ TEST(JsonTest, RequiredFieldsMustBeInProtobufToo) {
 }
 
 TEST(JsonTest, ParametersAreReadAsPeopleTypeThem) {
-  const auto json = admin::PlainJson::For(quern::internal::WireFormOf<Visit>()).value();
+  const auto json = http::PlainJson::For(quern::internal::WireFormOf<Visit>()).value();
   const HttpCall::Pairs typed = {{"day", "2027-01-02"}, {"at", "2027-01-02 10:00 05:30"}};
   Visit visit;
 
@@ -227,8 +227,8 @@ TEST(JsonTest, ParametersAreReadAsPeopleTypeThem) {
 
 TEST(ExposedApiTest, AWrongRouteIsRefusedWithItsMistake) {
   const auto mistake = [](const char* route, RouteOptions options = {}) {
-    return admin::ExposedApi::Of({ExposeRoute<LinkApi, Echo>("GET /a/{key}"),
-                                  ExposeRoute<LinkApi, Echo>(route, std::move(options))})
+    return http::ExposedApi::Of({ExposeRoute<LinkApi, Echo>("GET /a/{key}"),
+                                 ExposeRoute<LinkApi, Echo>(route, std::move(options))})
         .status()
         .ToString();
   };
@@ -242,9 +242,9 @@ TEST(ExposedApiTest, AWrongRouteIsRefusedWithItsMistake) {
 }
 
 TEST(BudgetTest, OneHolderLeavesRoomForTheOthers) {
-  const auto budget = admin::Budget::Make(160);
+  const auto budget = http::Budget::Make(160);
   std::vector<Credit> taken;
-  const auto fill = [&](admin::Budget::Holders holders) {
+  const auto fill = [&](http::Budget::Holders holders) {
     while (budget->HasRoom(holders, 1)) taken.push_back(budget->Take(holders, 1));
     return taken.size();
   };
@@ -272,7 +272,7 @@ TEST(CallFuzzTest, MutatedRequestsAreReadOrRefused) {
                                   : input.substr(random->Next() % input.size(), random->Next() % 6);
       input.replace(random->Next() % input.size(), random->Next() % 3, part);
     }
-    accepted += admin::FuzzCall(input) ? 1 : 0;
+    accepted += http::FuzzCall(input) ? 1 : 0;
   }
   EXPECT_GT(accepted, 200);
 }

@@ -17,7 +17,7 @@
 #include "quern/runtime/system.h"
 #include "server/http_server.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 using remoting::Fd;
@@ -100,4 +100,4 @@ TEST(HttpListenerTest, AClosedPortGives503UntilItIsOpened) {
 }
 
 }  // namespace
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -115,7 +115,7 @@ bool OnlyReads(const std::string& method) {
 }
 
 std::string ToJson(const Message& message, bool indented) {
-  protobuf::util::JsonPrintOptions options = admin::FullJsonOptions();
+  protobuf::util::JsonPrintOptions options = http::FullJsonOptions();
   options.add_whitespace = indented;
   std::string json;
   QUERN_CHECK(protobuf::util::MessageToJsonString(message, &json, options).ok());

@@ -27,18 +27,19 @@ void FuzzRequests(std::string_view input) {
   if (input.empty()) return;
   const Method& method = *Methods()[static_cast<unsigned char>(input.front()) % Methods().size()];
   const std::string text(input.substr(1));
-  for (const HttpRequest& http : {HttpRequest{.query = text}, HttpRequest{.body = text}}) {
+  for (const http::HttpRequest& http :
+       {http::HttpRequest{.query = text}, http::HttpRequest{.body = text}}) {
     const auto request = ParseRequest(method, http);
     if (request.ok()) {  // another node must be able to read it
       QUERN_CHECK(method.NewRequest()->ParseFromString((*request)->SerializeAsString()));
     } else {
-      const HttpResponse refusal = ErrorResponse(request.status());
+      const http::HttpResponse refusal = ErrorResponse(request.status());
       QUERN_CHECK(refusal.status == 400 && internal::IsUtf8(refusal.body));
     }
   }
-  const std::string clean = CleanText(text, 16);
+  const std::string clean = http::CleanText(text, 16);
   QUERN_CHECK(clean.size() <= 16 && internal::IsUtf8(clean));
-  const auto json = MessageJson::For(internal::WireFormOf<FuzzedMessage>()).value();
+  const auto json = http::MessageJson::For(internal::WireFormOf<FuzzedMessage>()).value();
   if (const StatusOr<std::string> bytes = json->Encode(text); bytes.ok()) {
     FuzzedMessage message;
     Codec<FuzzedMessage>::Decode(*bytes, &message).IgnoreError();

@@ -20,7 +20,7 @@ namespace {
 
 // The program `quern` looks for these names in /proc/net/unix. Processes in different containers may have the
 // same id and share their network, so a name may be taken although this process has not used it.
-Status ListenLocally(HttpServer& http, const std::string& cluster) {
+Status ListenLocally(http::HttpServer& http, const std::string& cluster) {
   constexpr int kNodesPerProcessMax = 256;
   constexpr size_t kClusterBytesMax = 60;
   Status listens;
@@ -57,13 +57,13 @@ class Server::Impl {
         api_(node_, streams),
         routes_(node_, api_, std::move(access)),
         http_(std::in_place,
-              HttpServerOptions{.name = "the admin port",
-                                .prefix = "admin",
-                                .body_bytes_max = kBodyBytesMax,
-                                .connections_max = kConnectionsMax,
-                                .idle_timeout = kHttpPatience,
-                                .has_optional_tls = true},
-              system.logger(), [this](HttpRequest request, Respond respond) {
+              http::HttpServerOptions{.name = "the admin port",
+                                      .prefix = "admin",
+                                      .body_bytes_max = kBodyBytesMax,
+                                      .connections_max = kConnectionsMax,
+                                      .idle_timeout = kHttpPatience,
+                                      .has_optional_tls = true},
+              system.logger(), [this](http::HttpRequest request, http::Respond respond) {
                 routes_.Handle(std::move(request), std::move(respond));
               }) {}
   ~Impl() { Stop(); }
@@ -78,7 +78,7 @@ class Server::Impl {
   LocalNode node_;
   ClusterApi api_;
   Routes routes_;
-  std::optional<HttpServer> http_;
+  std::optional<http::HttpServer> http_;
   std::optional<PeerServer> peers_;
   std::string address_;
 };
@@ -94,7 +94,7 @@ Status Server::Impl::Start(remoting::Streams& streams, const Options& options) {
   if (http_->is_on_network() && !options.token_file.empty() && options.certificate_file.empty() &&
       options.proxies.empty()) {
     logger.Log(LogLevel::kWarn, "the admin port refuses tokens from other machines without TLS",
-               {{"advice", AdviceOnClearText("admin")}});
+               {{"advice", http::AdviceOnClearText("admin")}});
   }
   // Programs that are older than the admin port must start where a sandbox forbids such sockets.
   if (Status local =

@@ -12,7 +12,7 @@
 #include "quern/runtime/internal/json_writer.h"
 #include "server/request_parser.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 struct FuzzedApi : Protocol<every::Echo(every::Echo)> {
@@ -116,4 +116,4 @@ bool FuzzCall(std::string_view input) {
   return is_json;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -9,11 +9,11 @@
 
 #include <string_view>
 
-namespace quern::admin {
+namespace quern::http {
 
 // Returns true if the JSON was accepted.
 bool FuzzCall(std::string_view input);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_FUZZ_CALL_FUZZ_H_

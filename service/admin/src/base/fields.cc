@@ -43,8 +43,8 @@ void AddUnanswered(Message& response, const std::string& node, const Status& why
   constexpr size_t kWhyBytesMax = 300;
   auto& row = static_cast<v1::Unanswered&>(
       *response.GetReflection()->AddMessage(&response, Find(response, "unanswered")));
-  row.set_node(CleanText(node, kTextBytesMax));
-  row.set_why(CleanText(std::string(why.message()), kWhyBytesMax));
+  row.set_node(http::CleanText(node, kTextBytesMax));
+  row.set_why(http::CleanText(std::string(why.message()), kWhyBytesMax));
 }
 
 void RaiseCost(Message& response, double cost_ms) {
@@ -86,14 +86,16 @@ void CleanTexts(Message& message) {
                                                      : kTextBytesMax;
     for (int i = 0; field->is_repeated() && i < access.FieldSize(message, field); ++i) {
       if (is_text) {
-        access.SetRepeatedString(&message, field, i,
-                                 CleanText(access.GetRepeatedString(message, field, i), bytes_max));
+        access.SetRepeatedString(
+            &message, field, i,
+            http::CleanText(access.GetRepeatedString(message, field, i), bytes_max));
       } else {
         CleanTexts(*access.MutableRepeatedMessage(&message, field, i));
       }
     }
     if (is_text && !field->is_repeated())
-      access.SetString(&message, field, CleanText(access.GetString(message, field), bytes_max));
+      access.SetString(&message, field,
+                       http::CleanText(access.GetString(message, field), bytes_max));
   }
 }
 

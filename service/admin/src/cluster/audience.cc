@@ -49,7 +49,7 @@ Status NoneSelected(const Surroundings& around, const Selection& selection) {
     for (const datacenter::DatacenterInfo& other : OtherDatacenters(around))
       names.push_back(other.id);
     return absl::NotFoundError("no datacenter \"" + selection.datacenter +
-                               "\": " + Choices(selection.datacenter, names));
+                               "\": " + http::Choices(selection.datacenter, names));
   }
   for (const cluster::MemberInfo& member : around.membership.view.members)
     names.push_back(member.node_id);
@@ -57,7 +57,7 @@ Status NoneSelected(const Surroundings& around, const Selection& selection) {
   const std::string hint =
       OtherDatacenters(around).empty() ? "" : " (write DATACENTER/NODE for another datacenter)";
   return absl::NotFoundError("no node \"" + selection.node + "\"" + where + hint + ": " +
-                             Choices(selection.node, names));
+                             http::Choices(selection.node, names));
 }
 
 }  // namespace
@@ -131,7 +131,7 @@ StatusOr<Audience> Surroundings::HostOf(const std::string& kind, const Selection
       return Audience{.others = {ToDatacenter(other)}};
   }
   return absl::NotFoundError("no node hosts the kind \"" + kind +
-                             "\": " + Choices(kind, std::vector(known.begin(), known.end())));
+                             "\": " + http::Choices(kind, std::vector(known.begin(), known.end())));
 }
 
 }  // namespace quern::admin

@@ -58,7 +58,7 @@ StatusOr<ClusterApi::Job> ClusterApi::NewJob(const Method& method, const Message
   const Duration wanted = milliseconds(NumberField(request, "timeout_ms"));
   if (wanted > kAnswerTimeMax)
     return absl::InvalidArgumentError(
-        absl::StrCat("timeout_ms may be at most ", Milliseconds(kAnswerTimeMax)));
+        absl::StrCat("timeout_ms may be at most ", http::Milliseconds(kAnswerTimeMax)));
   const Duration timeout = wanted == Duration::zero() ? method.default_timeout() : wanted;
   const Duration running =
       std::min<Duration>(milliseconds(NumberField(request, "duration_ms")), kBenchTimeMax);
@@ -101,9 +101,9 @@ v1::PeerResponse ClusterApi::AnswerPeer(const v1::PeerRequest& peer) {
   }();
   v1::PeerResponse answer;
   answer.set_code(static_cast<int>(response.status().code()));
-  answer.set_message(CleanText(std::string(response.status().message()), kTextBytesMax));
+  answer.set_message(http::CleanText(std::string(response.status().message()), kTextBytesMax));
   if (response.ok()) answer.set_response((*response)->SerializeAsString());
-  answer.set_took_ms(Milliseconds(SystemClock().Now() - began));
+  answer.set_took_ms(http::Milliseconds(SystemClock().Now() - began));
   return answer;
 }
 
@@ -115,7 +115,7 @@ Response ClusterApi::AnswerHere(const Job& job) {
     return answered;
   if (job.method.reduce != nullptr) job.method.reduce(job.request, *response);
   CleanTexts(*response);
-  RaiseCost(*response, Milliseconds(ThreadCpuTime() - cpu_before));
+  RaiseCost(*response, http::Milliseconds(ThreadCpuTime() - cpu_before));
   return response;
 }
 
@@ -146,7 +146,7 @@ Response ClusterApi::Gather(Job& job) {
   Response merged = std::move(parts).Merged();
   if (!merged.ok()) return merged;
   job.method.reduce(job.request, **merged);
-  RaiseCost(**merged, Milliseconds(ThreadCpuTime() - cpu_before));
+  RaiseCost(**merged, http::Milliseconds(ThreadCpuTime() - cpu_before));
   return merged;
 }
 
@@ -194,7 +194,7 @@ Status ClusterApi::FindDatacenterOfGrain(const Job& job, const Surroundings& aro
     return absl::InvalidArgumentError("\"" + request.target() + "\" is no grain: write KIND/KEY");
   if (!selection.datacenter.empty() || around.membership.datacenters.empty())
     return absl::OkStatus();
-  request.set_timeout_ms(static_cast<uint32_t>(Milliseconds(job.call.timeout)));
+  request.set_timeout_ms(static_cast<uint32_t>(http::Milliseconds(job.call.timeout)));
   Job search = *NewJob(kExplain, request, job.call.requester);
   const Response response = Gather(search);
   if (!response.ok()) return response.status();
@@ -206,7 +206,7 @@ StatusOr<Selection> ClusterApi::FindActor(const Job& job, const std::string& pat
   v1::ActorsRequest request;
   request.set_datacenter(TextField(job.request, "datacenter"));
   request.set_path(path);
-  request.set_timeout_ms(static_cast<uint32_t>(Milliseconds(kTimeToTravel) * 0.7));
+  request.set_timeout_ms(static_cast<uint32_t>(http::Milliseconds(kTimeToTravel) * 0.7));
   Job search = *NewJob(kActorList, request, job.call.requester);
   search.is_relayed = job.is_relayed;
   const Response response = Gather(search);
@@ -218,7 +218,7 @@ StatusOr<Selection> ClusterApi::FindActor(const Job& job, const std::string& pat
     return Selection{.node = nodes.front()};
   if (!nodes.empty()) {
     return absl::InvalidArgumentError("several nodes have an actor at " + path +
-                                      ", so name the node: " + Choices("", nodes));
+                                      ", so name the node: " + http::Choices("", nodes));
   }
   if (found.unanswered().empty()) return absl::NotFoundError("no node has an actor at " + path);
   return absl::UnavailableError("no node that has answered has an actor at " + path + "; " +
@@ -242,7 +242,7 @@ void ClusterApi::Send(const Job& job, const Message& request, Destination to, Pe
   peer.set_method(std::string(job.method.name));
   peer.set_request(request.SerializeAsString());
   peer.set_relay(!to.datacenter.empty());
-  peer.set_time_ms(static_cast<uint32_t>(Milliseconds(time)));
+  peer.set_time_ms(static_cast<uint32_t>(http::Milliseconds(time)));
   peer.set_requester(job.is_relayed ? job.call.requester
                                     : job.call.requester + " through " + node_.name);
   calls.Begin(std::move(to), peer, std::move(stream));
@@ -253,7 +253,7 @@ Response ClusterApi::Receive(Job& job, const PeerAnswer& answer) {
     routes_.Note(answer);
     const Duration round_trip = routes_.RoundTrip(answer.from.datacenter).value_or(Duration());
     if (answer.response.ok())
-      job.call.round_trip_ms[answer.from.datacenter] = Milliseconds(round_trip);
+      job.call.round_trip_ms[answer.from.datacenter] = http::Milliseconds(round_trip);
   }
   if (!answer.response.ok()) {
     const Status& failure = answer.response.status();

@@ -28,7 +28,7 @@ bool ReadRequest(remoting::ByteStream& stream, v1::PeerRequest& request) {
 PeerServer::PeerServer(remoting::StreamListener listener, ClusterApi& api)
     : listener_(std::move(listener)),
       api_(api),
-      threads_(std::make_shared<ThreadPool>(ThreadPool::Options{
+      threads_(std::make_shared<http::ThreadPool>(http::ThreadPool::Options{
           .name = "quern-admin-p", .threads_max = kCallsMax, .waiting_max = 2 * kIdleStreamsMax})) {
   AwaitStream();
 }

@@ -35,7 +35,7 @@ class PeerServer {
   absl::Mutex mutex_;
   std::map<uint64_t, remoting::ByteStream> idle_ ABSL_GUARDED_BY(mutex_);  // the oldest first
   uint64_t accepted_ ABSL_GUARDED_BY(mutex_) = 0;
-  const std::shared_ptr<ThreadPool>
+  const std::shared_ptr<http::ThreadPool>
       threads_;  // shared with the listener's callback, which may run late
 };
 

@@ -18,16 +18,16 @@ Access::Access(const Options& options)
       takes_certificates_(!options.ca_file.empty()) {}
 
 StatusOr<std::unique_ptr<Access>> Access::Load(const Options& options) {
-  if (Status complete = CheckTlsFiles("admin", ListenOptionsOf(options)); !complete.ok())
+  if (Status complete = http::CheckTlsFiles("admin", ListenOptionsOf(options)); !complete.ok())
     return complete;
   std::unique_ptr<Access> access(new Access(options));
   if (Status read = access->tokens_.Refresh(); !read.ok()) return read;
   return access;
 }
 
-Status Access::Check(const HttpRequest& request) {
-  using enum HttpClient::Listener;
-  const HttpClient& client = request.client;
+Status Access::Check(const http::HttpRequest& request) {
+  using enum http::HttpClient::Listener;
+  const http::HttpClient& client = request.client;
   if (client.listener == kLocalSocket) {
     if (remoting::IsOwnUserOrRoot(client.user)) return absl::OkStatus();
     return absl::PermissionDeniedError("this node belongs to user " + std::to_string(geteuid()));
@@ -36,14 +36,14 @@ Status Access::Check(const HttpRequest& request) {
   if (takes_tokens_ && !client.is_confidential) {
     return absl::PermissionDeniedError(
         "a token would cross the network in clear text, so only health checks are answered: " +
-        AdviceOnClearText("admin"));
+        http::AdviceOnClearText("admin"));
   }
   // An operator who empties or removes the file wants to revoke its tokens.
   const bool has_lost_tokens = !tokens_.Refresh().ok();
   // Browsers do not send a token by themselves, so its origin does not matter; behind a proxy it differs.
   if (!has_lost_tokens && !tokens_->empty() && tokens_->Allow(request.authorization))
     return absl::OkStatus();
-  if (IsCrossOrigin(request))
+  if (http::IsCrossOrigin(request))
     return absl::PermissionDeniedError("requests from pages of another origin are refused");
   if (client.has_certificate) return absl::OkStatus();
   if (has_lost_tokens)
@@ -66,7 +66,8 @@ Status Access::Check(const HttpRequest& request) {
     return absl::PermissionDeniedError("this node belongs to user " + std::to_string(geteuid()) +
                                        ": for other users, start it with QUERN_ADMIN_TOKEN_FILE");
   }
-  if (client.listener == kSocketFile || NamesThisMachine(request.host)) return absl::OkStatus();
+  if (client.listener == kSocketFile || http::NamesThisMachine(request.host))
+    return absl::OkStatus();
   return absl::PermissionDeniedError(
       "without a token, the header Host must name localhost or 127.0.0.1");
 }

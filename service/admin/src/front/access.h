@@ -13,7 +13,7 @@
 
 namespace quern::admin {
 
-inline ListenOptions ListenOptionsOf(const Options& options) {
+inline http::ListenOptions ListenOptionsOf(const Options& options) {
   return {.listen = options.listen,
           .certificate_file = options.certificate_file,
           .private_key_file = options.private_key_file,
@@ -29,7 +29,7 @@ class Access {
 
   //   UNAUTHENTICATED    The token or certificate is missing or wrong.
   //   PERMISSION_DENIED  No credentials would help.
-  Status Check(const HttpRequest& request);
+  Status Check(const http::HttpRequest& request);
 
   // Returns what a request lacks that is UNAUTHENTICATED.
   const char* needs() const { return takes_tokens_ ? "token" : "certificate"; }

@@ -36,7 +36,7 @@ Status SetParameter(Message& request, const std::string& name, const std::string
   if (field == nullptr) field = request.GetDescriptor()->FindFieldByCamelcaseName(name);
   if (field == nullptr)
     return absl::InvalidArgumentError("unknown parameter \"" + name +
-                                      "\": " + Choices(name, FieldNames(request)));
+                                      "\": " + http::Choices(name, FieldNames(request)));
   const pb::Reflection& access = *request.GetReflection();
   uint32_t number = 0;
   bool flag = true;
@@ -83,27 +83,28 @@ void CutUnanswered(Message& response) {
 
 }  // namespace
 
-StatusOr<std::unique_ptr<Message>> ParseRequest(const Method& method, const HttpRequest& http) {
+StatusOr<std::unique_ptr<Message>> ParseRequest(const Method& method,
+                                                const http::HttpRequest& http) {
   std::unique_ptr<Message> request = method.NewRequest();
   const StatusOr<std::string_view> text = Utf8Text(http.body);
   if (!text.ok()) return text.status();
   const std::string body(*text);
-  if (HasUnknownEscape(body)) {
+  if (http::HasUnknownEscape(body)) {
     return absl::InvalidArgumentError("the JSON has an unknown escape; write a backslash twice");
   }
-  if (!Normalized(body).empty()) {
+  if (!http::Normalized(body).empty()) {
     if (const auto parsed = pb::util::JsonStringToMessage(body, request.get()); !parsed.ok()) {
-      const std::string why = JsonErrorText(parsed);
-      if (SaysNoString(why, "body")) {
+      const std::string why = http::JsonErrorText(parsed);
+      if (http::SaysNoString(why, "body")) {
         return absl::InvalidArgumentError(
             R"(write the JSON of the body as a string: "body": "{\"n\": 5}")");
       }
-      return absl::InvalidArgumentError("the JSON is no " +
-                                        std::string(request->GetDescriptor()->name()) + " (" + why +
-                                        "); for its fields " + Choices("", FieldNames(*request)));
+      return absl::InvalidArgumentError(
+          "the JSON is no " + std::string(request->GetDescriptor()->name()) + " (" + why +
+          "); for its fields " + http::Choices("", FieldNames(*request)));
     }
   }
-  const auto parameters = ParseQuery(http.query);
+  const auto parameters = http::ParseQuery(http.query);
   if (!parameters.ok()) return parameters.status();
   for (const auto& [name, value] : *parameters) {
     if (Status set = SetParameter(*request, name, value); !set.ok()) return set;
@@ -111,14 +112,14 @@ StatusOr<std::unique_ptr<Message>> ParseRequest(const Method& method, const Http
   return request;
 }
 
-HttpResponse PageResponse(const Method& method, const Message& request, Message& response) {
+http::HttpResponse PageResponse(const Method& method, const Message& request, Message& response) {
   CutUnanswered(response);
   const Field* const rows = response.GetDescriptor()->FindFieldByName(std::string(method.rows));
   const bool has_limit = request.GetDescriptor()->FindFieldByName("limit") != nullptr;
   auto count = static_cast<int>(has_limit ? PageRows(NumberField(request, "limit")) : kRowsMax);
   for (;;) {
     if (rows != nullptr) CutRows(method, *rows, count, response);
-    HttpResponse page = JsonResponse(200, response);
+    http::HttpResponse page = JsonResponse(200, response);
     if (page.body.size() <= kAnswerBytesMax) return page;
     count = rows == nullptr ? 0 : response.GetReflection()->FieldSize(response, rows) * 2 / 3;
     if (count == 0)
@@ -127,20 +128,20 @@ HttpResponse PageResponse(const Method& method, const Message& request, Message&
   }
 }
 
-HttpResponse JsonResponse(unsigned status, const Message& message) {
-  HttpResponse response{.status = status, .content_type = "application/json"};
-  if (!pb::util::MessageToJsonString(message, &response.body, FullJsonOptions()).ok())
+http::HttpResponse JsonResponse(unsigned status, const Message& message) {
+  http::HttpResponse response{.status = status, .content_type = "application/json"};
+  if (!pb::util::MessageToJsonString(message, &response.body, http::FullJsonOptions()).ok())
     return {.status = 500, .body = "the answer has no JSON\n"};
   response.body += '\n';
   return response;
 }
 
-HttpResponse ErrorResponse(const Status& error, const char* needs) {
+http::HttpResponse ErrorResponse(const Status& error, const char* needs) {
   v1::Error body;
   body.set_code(absl::StatusCodeToString(error.code()));
-  body.set_message(CleanText(std::string(error.message()), kTextBytesMax));
+  body.set_message(http::CleanText(std::string(error.message()), kTextBytesMax));
   if (needs != nullptr && absl::IsUnauthenticated(error)) body.set_needs(needs);
-  HttpResponse response = JsonResponse(HttpStatusOf(error.code()), body);
+  http::HttpResponse response = JsonResponse(http::HttpStatusOf(error.code()), body);
   if (response.status == 401) response.headers.emplace_back("WWW-Authenticate", "Bearer");
   return response;
 }

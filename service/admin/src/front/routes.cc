@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view kApi = "/api/v1/";
 
-HttpResponse WithSafeHeaders(HttpResponse response) {
+http::HttpResponse WithSafeHeaders(http::HttpResponse response) {
   response.headers.insert(
       response.headers.end(),
       {{"Content-Security-Policy",
@@ -26,34 +26,34 @@ HttpResponse WithSafeHeaders(HttpResponse response) {
   return response;
 }
 
-HttpResponse HttpRefusal(unsigned status, const std::string& text) {
-  HttpResponse response = ErrorResponse(absl::InvalidArgumentError(text));
+http::HttpResponse HttpRefusal(unsigned status, const std::string& text) {
+  http::HttpResponse response = ErrorResponse(absl::InvalidArgumentError(text));
   response.status = status;
   return response;
 }
 
-HttpResponse WrongMethod(const std::string& allowed) {
-  HttpResponse response = HttpRefusal(405, "this path takes " + allowed);
+http::HttpResponse WrongMethod(const std::string& allowed) {
+  http::HttpResponse response = HttpRefusal(405, "this path takes " + allowed);
   response.headers.emplace_back("Allow", allowed);
   return response;
 }
 
-HttpResponse HealthResponse(const std::vector<HealthCheck>& checks) {
+http::HttpResponse HealthResponse(const std::vector<HealthCheck>& checks) {
   v1::Health health;
   health.set_ok(AllPass(checks));
   for (const HealthCheck& check : checks) {
     v1::Health::Check& row = *health.add_checks();
     row.set_name(std::string(check.name));
     row.set_ok(check.ok);
-    row.set_detail(CleanText(check.detail, kTextBytesMax));
-    row.set_failing_for_ms(Milliseconds(check.failing_for));
+    row.set_detail(http::CleanText(check.detail, kTextBytesMax));
+    row.set_failing_for_ms(http::Milliseconds(check.failing_for));
   }
   return JsonResponse(health.ok() ? 200 : 503, health);
 }
 
 // `exclude` is the parameter that the health checks of Kubernetes' API server have for this.
-HttpResponse ReadyResponse(std::vector<HealthCheck> checks, const std::string& query) {
-  const auto parameters = ParseQuery(query);
+http::HttpResponse ReadyResponse(std::vector<HealthCheck> checks, const std::string& query) {
+  const auto parameters = http::ParseQuery(query);
   if (!parameters.ok()) return HealthResponse(checks);
   for (const auto& parameter : *parameters) {
     if (parameter.first != "exclude") continue;
@@ -63,7 +63,7 @@ HttpResponse ReadyResponse(std::vector<HealthCheck> checks, const std::string& q
 }
 
 // No path reaches the file system: it is compared with those of the embedded files.
-HttpResponse FileResponse(const std::string& path) {
+http::HttpResponse FileResponse(const std::string& path) {
   const auto file =
       std::ranges::find(DashboardFiles(), path == "/" ? "/index.html" : path, &DashboardFile::path);
   if (file == DashboardFiles().end()) {
@@ -79,12 +79,12 @@ HttpResponse FileResponse(const std::string& path) {
 
 }  // namespace
 
-void Routes::Handle(HttpRequest request, Respond respond) {
-  std::variant<HttpResponse, Work> choice = Choose(request);
-  if (auto* response = std::get_if<HttpResponse>(&choice))
+void Routes::Handle(http::HttpRequest request, http::Respond respond) {
+  std::variant<http::HttpResponse, Work> choice = Choose(request);
+  if (auto* response = std::get_if<http::HttpResponse>(&choice))
     return respond(WithSafeHeaders(std::move(*response)));
   // Shared with this function only until the work is accepted.
-  const auto once = std::make_shared<Respond>(std::move(respond));
+  const auto once = std::make_shared<http::Respond>(std::move(respond));
   const bool is_accepted =
       threads_.Post([work = std::get<Work>(std::move(choice)), request = std::move(request), once] {
         (*once)(WithSafeHeaders(work(request)));
@@ -95,9 +95,9 @@ void Routes::Handle(HttpRequest request, Respond respond) {
                                      "limit on threads (ulimit -u, pids.max); try again"))));
 }
 
-std::variant<HttpResponse, Routes::Work> Routes::Choose(const HttpRequest& request) {
+std::variant<http::HttpResponse, Routes::Work> Routes::Choose(const http::HttpRequest& request) {
   const std::string& path = request.path;
-  if (Normalized(request.upgrade) == "websocket")
+  if (http::Normalized(request.upgrade) == "websocket")
     return ErrorResponse(absl::PermissionDeniedError("this port has no WebSockets"));
   const bool is_api = path.starts_with(kApi);
   if (!is_api && request.method != "GET") return WrongMethod("GET");
@@ -108,17 +108,18 @@ std::variant<HttpResponse, Routes::Work> Routes::Choose(const HttpRequest& reque
   if (Status allowed = access_->Check(request); !allowed.ok())
     return ErrorResponse(allowed, access_->needs());
   if (is_api) return ChooseMethod(request);
-  return [this](const HttpRequest& http) { return Metrics(http); };
+  return [this](const http::HttpRequest& http) { return Metrics(http); };
 }
 
-std::variant<HttpResponse, Routes::Work> Routes::ChooseMethod(const HttpRequest& request) {
+std::variant<http::HttpResponse, Routes::Work> Routes::ChooseMethod(
+    const http::HttpRequest& request) {
   const std::string route = request.path.substr(kApi.size());
   const auto found = std::ranges::find(Methods(), route, &Method::route);
   if (found == Methods().end()) {
     std::vector<std::string> routes;
     for (const Method* method : Methods()) routes.push_back(method->route());
-    return ErrorResponse(
-        absl::NotFoundError("the API has no method \"" + route + "\": " + Choices(route, routes)));
+    return ErrorResponse(absl::NotFoundError("the API has no method \"" + route +
+                                             "\": " + http::Choices(route, routes)));
   }
   const Method* const method = *found;
   if (request.method != "POST" && (request.method != "GET" || method->changes_something())) {
@@ -126,14 +127,14 @@ std::variant<HttpResponse, Routes::Work> Routes::ChooseMethod(const HttpRequest&
   }
   // A page of another origin cannot send this type without asking first (CORS), and that is refused.
   if (request.method == "POST" &&
-      !Normalized(request.content_type).starts_with("application/json")) {
+      !http::Normalized(request.content_type).starts_with("application/json")) {
     return HttpRefusal(415, "send the header Content-Type: application/json");
   }
-  return [this, method](const HttpRequest& http) { return CallMethod(*method, http); };
+  return [this, method](const http::HttpRequest& http) { return CallMethod(*method, http); };
 }
 
-HttpResponse Routes::Metrics(const HttpRequest& request) {
-  const auto parameters = ParseQuery(request.query);
+http::HttpResponse Routes::Metrics(const http::HttpRequest& request) {
+  const auto parameters = http::ParseQuery(request.query);
   if (!parameters.ok()) return ErrorResponse(parameters.status());
   std::vector<std::string> prefixes;
   for (const auto& [name, value] : *parameters) {
@@ -149,14 +150,15 @@ HttpResponse Routes::Metrics(const HttpRequest& request) {
           .body = snapshot.ToPrometheus()};
 }
 
-HttpResponse Routes::CallMethod(const Method& method, const HttpRequest& http) {
+http::HttpResponse Routes::CallMethod(const Method& method, const http::HttpRequest& http) {
   const auto request = ParseRequest(method, http);
   if (!request.ok()) return ErrorResponse(request.status());
   const Response response = api_.Answer(method, **request, http.client.address);
   if (response.ok()) return PageResponse(method, **request, **response);
   // The status 401 would say that this port wants a token, but the error is that of a handler.
-  HttpResponse refusal = ErrorResponse(response.status());
-  return refusal.status == 401 ? HttpResponse{403, refusal.content_type, refusal.body} : refusal;
+  http::HttpResponse refusal = ErrorResponse(response.status());
+  return refusal.status == 401 ? http::HttpResponse{403, refusal.content_type, refusal.body}
+                               : refusal;
 }
 
 }  // namespace quern::admin

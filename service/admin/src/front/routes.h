@@ -22,24 +22,24 @@ class Routes {
       : node_(node), api_(api), access_(std::move(access)) {}
 
   // Is an HttpHandler.
-  void Handle(HttpRequest request, Respond respond);
+  void Handle(http::HttpRequest request, http::Respond respond);
 
   // Waits for the running requests. Blocks the thread.
   void Stop() { threads_.Stop(); }
 
  private:
-  using Work = std::function<HttpResponse(const HttpRequest&)>;
+  using Work = std::function<http::HttpResponse(const http::HttpRequest&)>;
 
   // Returns the function that answers on another thread, or else the response.
-  std::variant<HttpResponse, Work> Choose(const HttpRequest& request);
-  std::variant<HttpResponse, Work> ChooseMethod(const HttpRequest& request);
-  HttpResponse Metrics(const HttpRequest& request);
-  HttpResponse CallMethod(const Method& method, const HttpRequest& http);
+  std::variant<http::HttpResponse, Work> Choose(const http::HttpRequest& request);
+  std::variant<http::HttpResponse, Work> ChooseMethod(const http::HttpRequest& request);
+  http::HttpResponse Metrics(const http::HttpRequest& request);
+  http::HttpResponse CallMethod(const Method& method, const http::HttpRequest& http);
 
   LocalNode& node_;
   ClusterApi& api_;
   const std::unique_ptr<Access> access_;
-  ThreadPool threads_{
+  http::ThreadPool threads_{
       {.name = "quern-admin-c", .threads_max = kCallsMax, .waiting_max = kCallsWaitingMax}};
 };
 

@@ -181,7 +181,7 @@ LayoutSchema::LayoutSchema(const Layout& layout, const Survey& survey)
   }
   for (size_t n = 0; n < nodes_.size(); ++n) {
     const Layout::Node& node = layout.nodes[n];
-    StructNames names{.name = node.name};
+    http::StructNames names{.name = node.name};
     for (size_t i = 0; i < node.fields.size(); ++i) {
       const Layout::Field& field = node.fields[i];
       const FieldValues& values = survey.Of(n, i);

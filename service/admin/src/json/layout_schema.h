@@ -32,7 +32,7 @@ class LayoutSchema {
   LayoutSchema& operator=(const LayoutSchema&) = delete;
 
   const internal::Schema& schema() const { return nodes_.front(); }
-  const NamesOfStructs& names() const { return names_; }
+  const http::NamesOfStructs& names() const { return names_; }
 
   // Returns sentences on the fields whose JSON is not what their type suggests.
   const std::vector<std::string>& notes() const { return notes_; }
@@ -45,7 +45,7 @@ class LayoutSchema {
   std::vector<internal::Schema> nodes_;  // as in the layout
   std::vector<std::vector<internal::SchemaField>> fields_;
   std::deque<internal::Schema> parts_;  // of the fields that are no node
-  NamesOfStructs names_;
+  http::NamesOfStructs names_;
   std::vector<std::string> notes_;
 };
 

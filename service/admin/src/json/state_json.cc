@@ -70,7 +70,7 @@ void ShowRows(const std::string& name, const internal::StoredPart& part, v1::Sta
 StatusOr<std::string> JsonOfFields(const LayoutSchema& layout, std::string_view bytes,
                                    bool as_http) {
   if (!as_http) {
-    const auto converter = MessageJson::For(
+    const auto converter = http::MessageJson::For(
         {.kind = internal::WireForm::Kind::kSchema, .schema = &layout.schema()}, layout.names());
     return converter.ok() ? (*converter)->Decode(std::string(bytes)) : converter.status();
   }

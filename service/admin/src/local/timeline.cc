@@ -221,8 +221,8 @@ void Timeline::AddFrequent(Event event, Pace pace) {
 
 Timeline::Event Timeline::Stamped(Event event) const {
   event.time = std::chrono::floor<std::chrono::microseconds>(SystemClock().WallNow());
-  event.subject = CleanText(event.subject, kEventTextBytesMax);
-  event.text = CleanText(event.text, kEventTextBytesMax);
+  event.subject = http::CleanText(event.subject, kEventTextBytesMax);
+  event.text = http::CleanText(event.text, kEventTextBytesMax);
   event.id = absl::StrCat(absl::Hex(SystemRandom().Next()));
   return event;
 }

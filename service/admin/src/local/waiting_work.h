@@ -34,7 +34,7 @@ class WaitingWork {
   std::string found_ ABSL_GUARDED_BY(mutex_);
   Time search_at_ ABSL_GUARDED_BY(mutex_) = Time::min();
   std::future<StatusOr<std::string>> search_ ABSL_GUARDED_BY(mutex_);
-  ThreadPool thread_{{.name = "quern-check", .waiting_max = 1}};
+  http::ThreadPool thread_{{.name = "quern-check", .waiting_max = 1}};
 };
 
 }  // namespace quern::admin

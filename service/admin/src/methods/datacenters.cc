@@ -29,14 +29,15 @@ StatusOr<DatacenterInfo> Find(const LocalNode& node, const std::string& name) {
   std::vector<std::string> names;
   for (const DatacenterInfo& known : node.host.membership().datacenters) {
     if (known.id == name) return known;
-    if (Normalized(known.id) == Normalized(name)) similar.push_back(known);
+    if (http::Normalized(known.id) == http::Normalized(name)) similar.push_back(known);
     names.push_back(known.id);
   }
   if (similar.size() == 1) return similar.front();
   if (names.empty())
     return absl::UnavailableError(node.name + " is no member, so ask another node");
-  if (name.empty()) return absl::InvalidArgumentError("name is missing: " + Choices("", names));
-  return absl::NotFoundError("no datacenter \"" + name + "\": " + Choices(name, names));
+  if (name.empty())
+    return absl::InvalidArgumentError("name is missing: " + http::Choices("", names));
+  return absl::NotFoundError("no datacenter \"" + name + "\": " + http::Choices(name, names));
 }
 
 Status List(const Call& call, const v1::DatacentersRequest& request,
@@ -131,7 +132,7 @@ void DescribeDatacenter(const Membership& membership, const DatacenterInfo& know
   row.set_region(known.region);
   row.set_zone(known.zone);
   row.set_state(std::string(known.stale && !is_gone ? "stale" : DatacenterStateName(known.state)));
-  row.set_round_trip_ms(Milliseconds(known.round_trip.value_or(Duration::zero())));
+  row.set_round_trip_ms(http::Milliseconds(known.round_trip.value_or(Duration::zero())));
   row.mutable_labels()->Add(known.labels.begin(), known.labels.end());
   row.set_nodes(known.nodes);
   row.set_load(known.load);

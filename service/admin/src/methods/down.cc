@@ -25,7 +25,7 @@ Status CheckFormerMember(const LocalNode& node, const std::string& name,
   for (const cluster::MemberInfo& member : membership.view.members) {
     names.push_back(FullName(node.facts.datacenter, member.node_id));
   }
-  return absl::NotFoundError("no node \"" + name + "\" is a member: " + Choices(name, names));
+  return absl::NotFoundError("no node \"" + name + "\" is a member: " + http::Choices(name, names));
 }
 
 Status NoMemberItself(const LocalNode& node) {
@@ -77,7 +77,7 @@ Status TakeDown(const Call& call, const v1::DownRequest& request, v1::DownRespon
   response.set_done(is_gone(membership.view));
   for (const auto& waiting : membership.health.waiting_evictions) {
     if (waiting.node == id && !response.done()) {
-      response.set_peer_lease_ms(Milliseconds(waiting.at_most));
+      response.set_peer_lease_ms(http::Milliseconds(waiting.at_most));
     }
   }
   return absl::OkStatus();

@@ -42,7 +42,7 @@ void CheckSchedules(LocalNode& node, const MetricsSnapshot& metrics, const Probl
     problems.Add(
         kCritical, "schedules_stalled",
         StrCat("it cannot calculate the ticks of ",
-               Counted(static_cast<size_t>(stalled), "schedule")),
+               http::Counted(static_cast<size_t>(stalled), "schedule")),
         "Its log says why. If a time zone is missing, install tzdata and restart the node.");
   }
 }
@@ -53,7 +53,7 @@ void CheckDeliveries(const MetricsSnapshot& metrics, const Problems& problems) {
       "Its log names the receiver and the error. Correct that, or start a host of its kind.";
   if (const auto count = static_cast<size_t>(metrics.Value(kSchedulesFailing)); count > 0) {
     problems.Add(kWarning, "schedules_failing",
-                 StrCat("the ticks of ", Counted(count, "schedule"), " fail again and again"),
+                 StrCat("the ticks of ", http::Counted(count, "schedule"), " fail again and again"),
                  kAdvice);
   }
   for (const Metric& metric : metrics.metrics) {
@@ -66,14 +66,15 @@ void CheckDeliveries(const MetricsSnapshot& metrics, const Problems& problems) {
         "Its log says why. After a restore, call Rebuild() or Resume() in each datacenter.");
   }
   if (const auto count = static_cast<size_t>(metrics.Value(kOutboxesStalled)); count > 0) {
-    problems.Add(kWarning, "outboxes_stalled",
-                 StrCat("a receiver does not confirm the messages of ", Counted(count, "grain")),
-                 kAdvice);
+    problems.Add(
+        kWarning, "outboxes_stalled",
+        StrCat("a receiver does not confirm the messages of ", http::Counted(count, "grain")),
+        kAdvice);
   }
   if (const auto count = static_cast<size_t>(metrics.Value(metric_names::kDeliveryBlocked));
       count > 0) {
     problems.Add(kWarning, "deliveries_blocked",
-                 StrCat("a receiver keeps failing on a message of ", Counted(count, "sender"),
+                 StrCat("a receiver keeps failing on a message of ", http::Counted(count, "sender"),
                         " (producers, pools, durable channels, subscriptions or feeds)"),
                  kAdvice);
   }
@@ -83,10 +84,11 @@ void CheckDeliveries(const MetricsSnapshot& metrics, const Problems& problems) {
 void CheckWorkflows(const LocalNode& node, const MetricsSnapshot& metrics,
                     const Problems& problems) {
   const std::string& datacenter = node.facts.datacenter;
-  const std::string where = datacenter.empty() ? "" : " --dc " + PastableName(datacenter, "NAME");
+  const std::string where =
+      datacenter.empty() ? "" : " --dc " + http::PastableName(datacenter, "NAME");
   if (const auto count = static_cast<size_t>(metrics.Value(kWorkflowsStalled)); count > 0) {
     problems.Add(kWarning, "workflows_stalled",
-                 StrCat(Counted(count, "workflow"), " cannot continue"),
+                 StrCat(http::Counted(count, "workflow"), " cannot continue"),
                  "See why with: quern workflows --phase stalled" + where);
   }
   for (const Metric& metric : metrics.metrics) {
@@ -94,8 +96,8 @@ void CheckWorkflows(const LocalNode& node, const MetricsSnapshot& metrics,
     const std::string& kind = metric.label_value;
     problems.Add(kWarning, "workflows_failing",
                  StrCat("a step keeps failing in ",
-                        Counted(static_cast<size_t>(metric.value), "workflow"), " of ", kind),
-                 StrCat("See the error with: quern workflows ", PastableName(kind, "KIND"),
+                        http::Counted(static_cast<size_t>(metric.value), "workflow"), " of ", kind),
+                 StrCat("See the error with: quern workflows ", http::PastableName(kind, "KIND"),
                         " --phase failing", where));
   }
 }
@@ -110,7 +112,7 @@ void CheckSchedulesLeft(LocalNode& node, const MetricsSnapshot& metrics, const P
     return;
   }
   problems.Add(kWarning, "schedules_left",
-               StrCat("it keeps ", Counted(count, "schedule"),
+               StrCat("it keeps ", http::Counted(count, "schedule"),
                       ", which a drain does not move; no ticks are sent while ",
                       node.facts.datacenter, " is stopped"),
                "Before you retire the datacenter, set them in another one and cancel them here. "

@@ -36,9 +36,10 @@ std::map<std::string, HotSpot> SpotsOf(const Call& call) {
 
 Status ListHotSpots(const Call& call, const v1::TopRequest& request, v1::TopResponse& response) {
   const std::array<std::string, 3> orders = {"cpu", "messages", "queued"};
-  if (!request.sort().empty() && std::ranges::count(orders, Normalized(request.sort())) == 0) {
+  if (!request.sort().empty() &&
+      std::ranges::count(orders, http::Normalized(request.sort())) == 0) {
     return absl::InvalidArgumentError("cannot sort by \"" + request.sort() +
-                                      "\": " + Choices(request.sort(), orders));
+                                      "\": " + http::Choices(request.sort(), orders));
   }
   for (const auto& [target, spot] : SpotsOf(call)) {
     v1::HotSpot& row = *response.add_spots();
@@ -58,7 +59,7 @@ Status ListHotSpots(const Call& call, const v1::TopRequest& request, v1::TopResp
 
 void ReduceHotSpots(const v1::TopRequest& request, v1::TopResponse& response) {
   KeepFirst(PageRows(request.limit()), *response.mutable_spots(),
-            [sort = Normalized(request.sort())](const v1::HotSpot& row) {
+            [sort = http::Normalized(request.sort())](const v1::HotSpot& row) {
               const double first = sort == "messages" ? row.messages_per_second()
                                    : sort == "queued" ? row.queued()
                                                       : 0;
@@ -99,7 +100,7 @@ Status ListStacks(const Call& call, const v1::StackRequest& request, v1::StackRe
     row.set_message(stack.handler.message);
     row.set_running(stack.running);
     row.set_waits_for(stack.handler.waits_for);
-    row.set_waited_ms(Milliseconds(stack.handler.waited));
+    row.set_waited_ms(http::Milliseconds(stack.handler.waited));
     row.mutable_frames()->Add(stack.frames.begin(), stack.frames.end());
   }
   return absl::OkStatus();

@@ -26,13 +26,13 @@ Status CheckReason(const std::string& reason) {
   for (size_t i = 0; i < kDeadLetterReasons; ++i)
     reasons.emplace_back(DeadLetterReasonName(static_cast<DeadLetterReason>(i)));
   if (reason.empty() || std::ranges::count(reasons, reason) != 0) return absl::OkStatus();
-  return absl::InvalidArgumentError("\"" + reason +
-                                    "\" is no reason of dead letters: " + Choices(reason, reasons));
+  return absl::InvalidArgumentError(
+      "\"" + reason + "\" is no reason of dead letters: " + http::Choices(reason, reasons));
 }
 
 Status ListDeadLetters(const Call& call, const v1::DeadLettersRequest& request,
                        v1::DeadLettersResponse& response) {
-  const std::string wanted = Normalized(request.reason());
+  const std::string wanted = http::Normalized(request.reason());
   if (Status known = CheckReason(wanted); !known.ok()) return known;
   System& system = call.node.system;
   std::map<std::pair<DeadLetterReason, std::string>, v1::DeadLetterGroup*> groups;
@@ -48,7 +48,7 @@ Status ListDeadLetters(const Call& call, const v1::DeadLettersRequest& request,
     row->set_target(letter.target);
     row->set_sender(letter.sender);
     row->set_why(letter.why);
-    row->set_age_ms(Milliseconds(system.clock().Now() - letter.at));
+    row->set_age_ms(http::Milliseconds(system.clock().Now() - letter.at));
   }
   response.set_total(static_cast<double>(system.dead_letters()));
   return absl::OkStatus();

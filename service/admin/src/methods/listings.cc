@@ -109,9 +109,9 @@ Status ListGrains(const Call& call, const v1::GrainsRequest& request,
     row.set_state(StateName(grain.state));
     row.set_epoch(grain.epoch.ToString());
     row.set_queued(static_cast<uint32_t>(grain.messages));
-    row.set_idle_ms(Milliseconds(grain.idle));
+    row.set_idle_ms(http::Milliseconds(grain.idle));
     if (grain.active_since.has_value())
-      row.set_active_for_ms(Milliseconds(system.clock().Now() - *grain.active_since));
+      row.set_active_for_ms(http::Milliseconds(system.clock().Now() - *grain.active_since));
   }
   return absl::OkStatus();
 }

@@ -25,8 +25,8 @@ std::string AgoText(int64_t unix_us) {
   const auto minutes = static_cast<size_t>(age / std::chrono::minutes(1));
   const size_t hours = minutes / 60;
   if (minutes == 0) return "less than a minute ago";
-  if (hours < 2) return Counted(minutes, "minute") + " ago";
-  return (hours < 48 ? Counted(hours, "hour") : Counted(hours / 24, "day")) + " ago";
+  if (hours < 2) return http::Counted(minutes, "minute") + " ago";
+  return (hours < 48 ? http::Counted(hours, "hour") : http::Counted(hours / 24, "day")) + " ago";
 }
 
 // Takes the full name or the name alone, in any letter case, if only one lost node has it.
@@ -36,7 +36,8 @@ StatusOr<std::string> FindLostNode(const std::string& given, const v1::StoredTim
   for (const v1::LostNode& lost : record.lost()) {
     const std::string& name = names.emplace_back(FullName(lost.datacenter(), lost.node()));
     if (name == given) return name;
-    if (Normalized(name) == Normalized(given) || Normalized(lost.node()) == Normalized(given))
+    if (http::Normalized(name) == http::Normalized(given) ||
+        http::Normalized(lost.node()) == http::Normalized(given))
       fitting.push_back(name);
   }
   if (fitting.size() == 1) return fitting.front();
@@ -45,7 +46,7 @@ StatusOr<std::string> FindLostNode(const std::string& given, const v1::StoredTim
                                       "\": " + absl::StrJoin(fitting, ", "));
   }
   return absl::NotFoundError("no node \"" + given + "\" is reported as lost" +
-                             (names.empty() ? "" : ": " + Choices(given, names)));
+                             (names.empty() ? "" : ": " + http::Choices(given, names)));
 }
 
 Status DismissSubject(const Call& call, const v1::DismissRequest& request,
@@ -81,11 +82,12 @@ void AddGivenUpActors(LocalNode& node, v1::OverviewResponse& overview) {
   Problems{overview, node.name}.Add(
       kWarning, "actors_given_up",
       absl::StrCat(missing.size() == GivenUpActors::kKeptMax ? "at least " : "",
-                   Counted(missing.size(), "actor"), " failed and stopped, such as ",
+                   http::Counted(missing.size(), "actor"), " failed and stopped, such as ",
                    missing.back().path, ": ", missing.back().because),
       absl::StrCat("The timeline has the failures. Only the program can spawn such an actor again. "
                    "If it is not needed: quern dismiss ",
-                   PastableName(subject, "/"), " --node ", PastableName(node.name, "NODE")));
+                   http::PastableName(subject, "/"), " --node ",
+                   http::PastableName(node.name, "NODE")));
   overview.mutable_problems()->rbegin()->set_subject(subject);
 }
 
@@ -99,18 +101,19 @@ void AddLostNodes(const Call& call, v1::OverviewResponse& overview) {
   size_t count = 0;
   for (const v1::LostNode& lost : record.lost()) {
     if (!has_answered(lost.datacenter()) || ++count > kLostNamedMax) continue;
-    const std::string name = CleanText(FullName(lost.datacenter(), lost.node()), kNameBytesMax);
+    const std::string name =
+        http::CleanText(FullName(lost.datacenter(), lost.node()), kNameBytesMax);
     Problems{overview}.Add(
         kWarning, "node_lost",
         absl::StrCat(name, " was lost ", AgoText(lost.time_unix_us()),
                      ", and has neither returned nor been replaced"),
         "Its grains continue on other nodes, if any host their kinds. Its log says why it has "
         "ended. Start it again, or if it is not needed: quern dismiss " +
-            PastableName(name, "NODE"));
+            http::PastableName(name, "NODE"));
     overview.mutable_problems()->rbegin()->set_subject(name);
   }
   if (count <= kLostNamedMax) return;
-  Problems{overview}.Add(kWarning, "nodes_lost", Counted(count, "node") + " are lost in all",
+  Problems{overview}.Add(kWarning, "nodes_lost", http::Counted(count, "node") + " are lost in all",
                          "See them with: quern timeline");
 }
 

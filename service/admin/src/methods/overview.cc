@@ -98,7 +98,7 @@ void DescribeNode(LocalNode& node, const MetricsSnapshot& metrics, v1::Node& row
   row.set_app_version(node.facts.app_version);
   row.set_pid(static_cast<uint32_t>(getpid()));
   row.set_workers(static_cast<uint32_t>(node.system.workers()));
-  row.set_uptime_ms(Milliseconds(node.system.uptime()));
+  row.set_uptime_ms(http::Milliseconds(node.system.uptime()));
   row.set_handler_p99_ms(static_cast<double>(handlers.Quantile(0.99)) / 1e6);
 }
 
@@ -162,7 +162,7 @@ void Finish(const Call& call, const v1::OverviewRequest& /*request*/,
   response.set_cluster(call.node.facts.cluster);
   response.set_asked_node(call.node.name);
   response.set_writable(call.node.writable);
-  response.set_time_ms(Milliseconds(SystemClock().WallNow().time_since_epoch()));
+  response.set_time_ms(http::Milliseconds(SystemClock().WallNow().time_since_epoch()));
   FinishDatacenters(call, response);
   AddProblemsOfCluster(call.node, response);
   AddLostNodes(call, response);

@@ -39,7 +39,7 @@ struct ParkedId {
 };
 
 StatusOr<ParkedId> ParseParkedId(const std::string& given) {
-  const std::string text = Normalized(given);
+  const std::string text = http::Normalized(given);
   ParkedId id{.tag = text.substr(0, kQueueTagDigits)};
   if (text.find('-') == kQueueTagDigits && std::ranges::all_of(id.tag, absl::ascii_isxdigit) &&
       absl::SimpleAtoi(text.substr(kQueueTagDigits + 1), &id.sequence) &&
@@ -75,7 +75,7 @@ void FillParkedRow(const LocalNode& node, const std::string& tag, const durable:
   row.set_type(entry.type);
   row.set_tries(static_cast<uint32_t>(std::max(entry.tries, 0)));
   row.set_why(entry.why);
-  row.set_age_ms(std::max(Milliseconds(SystemClock().WallNow() - entry.parked_at), 0.0));
+  row.set_age_ms(std::max(http::Milliseconds(SystemClock().WallNow() - entry.parked_at), 0.0));
   if (!entry.node.empty()) row.set_parked_by(FullName(node.facts.datacenter, entry.node));
   row.set_node(node.name);
   row.set_replayable(entry.replayable);

@@ -28,7 +28,7 @@ using internal::WireTable;
 // Accepts "bank.Deposit", "bank::Deposit" and "deposit".
 StatusOr<const WireEntry*> FindType(const WireTable& messages, const std::string& name) {
   if (const WireEntry* exact = messages.FindType(name)) return exact;
-  const std::string wanted = "." + absl::StrReplaceAll(Normalized(name), {{"::", "."}});
+  const std::string wanted = "." + absl::StrReplaceAll(http::Normalized(name), {{"::", "."}});
   std::vector<std::string> short_names;
   std::vector<std::string> matching;
   for (const WireEntry& entry : std::span(messages.entries, messages.count)) {
@@ -36,13 +36,13 @@ StatusOr<const WireEntry*> FindType(const WireTable& messages, const std::string
     // The argument of a template has dots of its own.
     const bool shortens = name.find('.') == std::string::npos && !full.ends_with('>');
     short_names.push_back(shortens ? full.substr(full.rfind('.') + 1) : full);
-    if (("." + Normalized(full)).ends_with(wanted)) matching.push_back(full);
+    if (("." + http::Normalized(full)).ends_with(wanted)) matching.push_back(full);
   }
   if (matching.size() == 1) return messages.FindType(matching.front());
   if (!matching.empty())
     return absl::InvalidArgumentError("\"" + name + "\" may be " + absl::StrJoin(matching, " or "));
   return absl::NotFoundError(std::string(messages.kind) + " has no message \"" + name +
-                             "\": " + Choices(name, short_names));
+                             "\": " + http::Choices(name, short_names));
 }
 
 // All integers travel as int64 and all reals as double, and their codec cuts off what does not fit the type.
@@ -102,7 +102,7 @@ StatusOr<PreparedMessage> PreparedMessage::Prepare(System& system, const std::st
   if (!messages.ok()) return messages.status();
   const StatusOr<const WireEntry*> type = FindType(**messages, name);
   if (!type.ok()) return type.status();
-  StatusOr<std::string> body = EncodeTypedBody((*type)->message_form, json);
+  StatusOr<std::string> body = http::EncodeTypedBody((*type)->message_form, json);
   if (body.ok() && !FitsItsType(**type, *body)) {
     body = absl::InvalidArgumentError("the number does not fit into a " +
                                       std::string((*type)->signature->message_name));
@@ -180,7 +180,7 @@ std::vector<OpenAsks::Answer> OpenAsks::Next() {
     if (const auto asker = oldest.asker.lock()) asker->GiveUp();
     open_.erase(open_.begin());
     return {{absl::DeadlineExceededError(
-                 absl::StrCat("no answer within ", Milliseconds(timeout_),
+                 absl::StrCat("no answer within ", http::Milliseconds(timeout_),
                               " ms; the handler may have run, or may still run")),
              timeout_}};
   }

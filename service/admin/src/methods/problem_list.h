@@ -23,7 +23,7 @@ struct Problems {
     problem.set_severity(severity);
     problem.set_id(id);
     problem.set_node(node);
-    problem.set_text(CleanText(text, kProblemTextBytesMax));
+    problem.set_text(http::CleanText(text, kProblemTextBytesMax));
     problem.set_advice(std::string(advice));
   }
 

@@ -83,8 +83,8 @@ void CheckMembership(LocalNode& node, const MetricsSnapshot& metrics, const Prob
   const cluster::ViewInfo view = node.host.membership().view;
   if (view.is_coordinator && view.members.size() < node.facts.expected_members) {
     problems.Add(kWarning, "members_missing",
-                 StrCat("its cluster has ", Counted(view.members.size(), "node"), " instead of ",
-                        node.facts.expected_members),
+                 StrCat("its cluster has ", http::Counted(view.members.size(), "node"),
+                        " instead of ", node.facts.expected_members),
                  "Start the missing nodes.");
   }
 }
@@ -100,7 +100,7 @@ void CheckSilentMembers(const LocalNode& node, const Problems& problems) {
                Seconds(waiting.at_most), " more"),
         StrCat("Only if its process has ended, end the wait",
                node.writable ? "" : " through a node with QUERN_ADMIN_WRITABLE=yes",
-               ": quern down ", PastableName(name, "NODE"), " --exited"));
+               ": quern down ", http::PastableName(name, "NODE"), " --exited"));
   }
   for (const auto& name : AddPausedMembers(node, problems.overview))
     std::erase(health.unreachable, name);
@@ -190,7 +190,7 @@ void CheckDeadLetters(LocalNode& node, const Problems& problems) {
   if (letters.empty()) return;
   const DeadLetter& last = letters.back();
   problems.Add(kWarning, "dead_letters",
-               StrCat("at least ", Counted(letters.size(), "dead letter"),
+               StrCat("at least ", http::Counted(letters.size(), "dead letter"),
                       " within a minute; the last is ", last.message, " for ", last.target, " (",
                       std::string(DeadLetterReasonName(last.reason)), ")"),
                "See them, and what to do, with: quern dead-letters");
@@ -208,7 +208,7 @@ void CheckTimeline(LocalNode& node, const Problems& problems) {
   }
   if (failures == 0) return;
   problems.Add(kWarning, "failures",
-               StrCat(Counted(failures, "failure"), " within a minute, such as ", last),
+               StrCat(http::Counted(failures, "failure"), " within a minute, such as ", last),
                "See them with: quern timeline");
 }
 
@@ -228,7 +228,7 @@ void CheckSuccessors(LocalNode& node, v1::OverviewResponse& overview) {
     Problems{overview}.Add(
         kWarning, "successor_unknown",
         StrCat(node.facts.datacenter, " has the successor \"", successor,
-               "\", which is no datacenter: ", Choices(successor, names)),
+               "\", which is no datacenter: ", http::Choices(successor, names)),
         "Correct QUERN_SUCCESSORS, or start that datacenter. Until then no home fails over to it.");
   }
 }
@@ -281,7 +281,7 @@ void CheckMemberServers(const LocalNode& asker, v1::OverviewResponse& overview) 
 }
 
 std::string DrainCommand(const std::string& name) {
-  return "quern drain dc " + PastableName(name, "DATACENTER");
+  return "quern drain dc " + http::PastableName(name, "DATACENTER");
 }
 
 void CheckHomes(const LocalNode& asker, v1::OverviewResponse& overview) {

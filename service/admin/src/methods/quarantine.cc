@@ -42,15 +42,15 @@ void AddQuarantineProblems(LocalNode& node, v1::OverviewResponse& overview) {
   for (const auto& [id, why] : grains) {
     if (named++ == kQuarantinedNamedMax) {
       return problems.Add(kCritical, "grains_quarantined",
-                          Counted(grains.size(), "grain") + " are in quarantine" + place,
+                          http::Counted(grains.size(), "grain") + " are in quarantine" + place,
                           "The log of each node names all of them. Deploy a new release.");
     }
     problems.Add(
         kCritical, "grain_quarantined",
         id.ToString() + " is in quarantine" + place + ", because " + why,
         "Its stored messages wait. Deploy a new release, or let it run again: quern free " +
-            PastableName(id.ToString(), "KIND/KEY") +
-            (has_datacenters ? " --node " + PastableName(node.name, "NODE") : ""));
+            http::PastableName(id.ToString(), "KIND/KEY") +
+            (has_datacenters ? " --node " + http::PastableName(node.name, "NODE") : ""));
   }
 }
 

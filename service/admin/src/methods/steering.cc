@@ -49,13 +49,13 @@ Status SetLevel(const Call& call, const v1::SetLogLevelRequest& request,
                 v1::LogLevelsResponse& response) {
   LogLevels& levels = LogLevelsOf(call.node.system);
   const std::string& kind = request.kind();
-  const bool resets = !kind.empty() && Normalized(request.level()) == "default";
+  const bool resets = !kind.empty() && http::Normalized(request.level()) == "default";
   const StatusOr<LogLevel> level = ParseLogLevel(request.level());
   if (!level.ok() && !resets) return level.status();
   // The line of the change is written under the more talkative of the two levels.
   const auto note = [&] {
     call.NoteChange(kind.empty() ? call.node.name : kind,
-                    "log level " + Normalized(request.level()));
+                    "log level " + http::Normalized(request.level()));
   };
   const bool silences =
       kind.empty() && *level > LogLevel::kInfo && levels.base() <= LogLevel::kInfo;

@@ -38,18 +38,21 @@ std::string DescribeStore(const LocalNode& node, const cluster::StoreGuard& guar
 }
 
 std::string CommandFor(const LocalNode& node, const std::string& loss) {
-  return "quern accept-loss " + CleanText(quern::internal::LossIdIn(loss), kLossTextBytesMax) +
+  return "quern accept-loss " +
+         http::CleanText(quern::internal::LossIdIn(loss), kLossTextBytesMax) +
          (node.facts.datacenter.empty() ? "" : " --node DATACENTER/NODE");
 }
 
 // Returns the answer to a request that has accepted nothing.
 Status ExplainWhyNot(const LocalNode& node, const std::string& id) {
-  std::string text = id.empty() ? "" : "no store has the loss " + CleanText(id, kLossTextBytesMax);
+  std::string text =
+      id.empty() ? "" : "no store has the loss " + http::CleanText(id, kLossTextBytesMax);
   for (const auto& guard : node.system.Service<StoreGuards>().All()) {
     const std::string loss = guard->health().loss;
     if (loss.empty()) continue;
     text += (text.empty() ? "" : "; ") + DescribeStore(node, *guard) + " has lost state (" +
-            CleanText(loss, kLossTextBytesMax) + "): accept that with: " + CommandFor(node, loss);
+            http::CleanText(loss, kLossTextBytesMax) +
+            "): accept that with: " + CommandFor(node, loss);
   }
   return text.empty() ? absl::OkStatus() : absl::FailedPreconditionError(text);
 }
@@ -75,7 +78,7 @@ Status AcceptLosses(const Call& call, const v1::AcceptLossRequest& request,
     call.NoteChange(call.node.name, "acceptance of the loss in " + store);
     v1::AcceptedLoss& row = *response.add_accepted();
     row.set_store(store);
-    row.set_loss(CleanText(*loss, kLossTextBytesMax));
+    row.set_loss(http::CleanText(*loss, kLossTextBytesMax));
   }
   return response.accepted().empty() ? ExplainWhyNot(call.node, request.id()) : absl::OkStatus();
 }
@@ -108,7 +111,7 @@ void AddLostStateProblems(LocalNode& node, v1::OverviewResponse& overview) {
     if (!health.damage.empty()) {
       Problems{overview}.Add(kCritical, "record_damaged",
                              DescribeStore(node, *guard) + " cannot read the record of " +
-                                 CleanText(health.damage, kLossTextBytesMax) +
+                                 http::CleanText(health.damage, kLossTextBytesMax) +
                                  ", so that grain answers DATA_LOSS",
                              "Replace the damaged replica, or restore a backup into an empty store "
                              "(docs/operate/backup.md).");
@@ -119,8 +122,8 @@ void AddLostStateProblems(LocalNode& node, v1::OverviewResponse& overview) {
     problem.set_severity(v1::Problem::CRITICAL);
     problem.set_id("state_lost");
     problem.set_text(
-        DescribeStore(node, *guard) + " has lost state (" + CleanText(loss, kLossTextBytesMax) +
-        "), so " +
+        DescribeStore(node, *guard) + " has lost state (" +
+        http::CleanText(loss, kLossTextBytesMax) + "), so " +
         (guard->name() == cluster::internal::kDurableStore ? "its calls" : "its grains") +
         " answer DATA_LOSS");
     problem.set_advice(

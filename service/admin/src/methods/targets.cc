@@ -56,8 +56,8 @@ Status Describe(const Call& call, const v1::DescribeRequest& request,
   if (!messages.ok()) return messages.status();
   response.set_kind(std::string((*messages)->kind));
   for (const WireEntry& type : std::span((*messages)->entries, (*messages)->count)) {
-    const auto message = MessageJson::For(type.message_form);
-    const auto reply = MessageJson::For(type.reply_form);
+    const auto message = http::MessageJson::For(type.message_form);
+    const auto reply = http::MessageJson::For(type.reply_form);
     v1::MessageType& row = *response.add_messages();
     row.set_name(std::string(type.type_name()));
     row.set_has_reply(type.reply_form.kind != internal::WireForm::Kind::kNothing);
@@ -94,7 +94,7 @@ Status OfUser(const Status& sent) {
 StatusOr<std::string> JsonOfReply(const internal::WireForm& form, const std::string& bytes,
                                   bool as_http) {
   if (as_http) return internal::BytesToJson(form, bytes);
-  const auto converter = MessageJson::For(form);
+  const auto converter = http::MessageJson::For(form);
   return converter.ok() ? (*converter)->Decode(bytes) : converter.status();
 }
 
@@ -123,7 +123,7 @@ Status Ask(const Call& call, const v1::MessageRequest& request, v1::MessageRespo
   if (!json.ok()) return json.status();
   response.set_reply(*json);
   response.set_sent_by(call.node.name);
-  response.set_took_ms(Milliseconds(answer.took));
+  response.set_took_ms(http::Milliseconds(answer.took));
   return absl::OkStatus();
 }
 
@@ -146,7 +146,7 @@ Status CheckBench(const v1::BenchRequest& request) {
     return absl::InvalidArgumentError(absl::StrCat("clients may be at most ", kBenchClientsMax));
   if (std::chrono::milliseconds(request.duration_ms()) > kBenchTimeMax) {
     return absl::InvalidArgumentError(
-        absl::StrCat("duration_ms may be at most ", Milliseconds(kBenchTimeMax)));
+        absl::StrCat("duration_ms may be at most ", http::Milliseconds(kBenchTimeMax)));
   }
   if (request.keys() > 1 && request.target().starts_with('/'))
     return absl::InvalidArgumentError("only grains have keys");
@@ -165,16 +165,16 @@ class BenchResults {
       return response_.set_failed(response_.failed() + 1);
     }
     nanos_.Record(static_cast<uint64_t>(answer.took.count()));
-    response_.set_max_ms(std::max(response_.max_ms(), Milliseconds(answer.took)));
+    response_.set_max_ms(std::max(response_.max_ms(), http::Milliseconds(answer.took)));
   }
 
   void Finish(Duration took) {
     const HistogramSnapshot all = nanos_.Snapshot();
     const auto quantile = [&](double share) {
-      return std::min(Milliseconds(Duration(all.Quantile(share))), response_.max_ms());
+      return std::min(http::Milliseconds(Duration(all.Quantile(share))), response_.max_ms());
     };
     response_.set_answered(static_cast<double>(all.count()));
-    response_.set_took_ms(Milliseconds(took));
+    response_.set_took_ms(http::Milliseconds(took));
     response_.set_p50_ms(quantile(0.5));
     response_.set_p99_ms(quantile(0.99));
     response_.set_p999_ms(quantile(0.999));

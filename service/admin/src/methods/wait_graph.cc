@@ -68,7 +68,7 @@ void AddWaits(LocalNode& node, const std::vector<WaitingHandler>& handlers, size
     row.set_target(handler.target);
     row.set_message(handler.message);
     row.set_asked(handler.asked);
-    row.set_waited_ms(Milliseconds(handler.waited));
+    row.set_waited_ms(http::Milliseconds(handler.waited));
     row.set_blocks(handler.blocks);
     if (handler.queued.has_value()) row.set_queued(static_cast<uint32_t>(*handler.queued));
     SetTarget(node, view, handler.waits_for, row);
@@ -87,7 +87,7 @@ std::vector<v1::Cycle> MarkCycles(WaitRows& rows) {
   std::map<Vertex, v1::Wait*> unvisited;
   for (v1::Wait& row : rows) {
     const bool counts = row.blocks() && !row.waits_for().empty() &&
-                        row.waited_ms() >= Milliseconds(kAnswerTimeDefault);
+                        row.waited_ms() >= http::Milliseconds(kAnswerTimeDefault);
     if (counts) unvisited.emplace(VertexOf(row.node(), row.target()), &row);
   }
   std::vector<v1::Cycle> cycles;

@@ -32,7 +32,7 @@ constexpr size_t kFilteredPageRecords = 512;
 // A kind has only lower case, but each character of a key counts.
 GrainId WorkflowIdOf(const std::string& target) {
   const size_t slash = target.find('/');
-  return {Normalized(target.substr(0, slash)), target.substr(slash + 1)};
+  return {http::Normalized(target.substr(0, slash)), target.substr(slash + 1)};
 }
 
 // A workflow in quarantine cannot change its record, which mostly says that it runs.
@@ -88,7 +88,7 @@ Status AddWorkflowPage(const Call& call, const v1::WorkflowsRequest& request,
   };
   WorkflowSearch search(call);
   const StatusOr<std::string> unsearched =
-      search.Run({.kind = Normalized(request.target()),
+      search.Run({.kind = http::Normalized(request.target()),
                   .after = request.after(),
                   .page_size = filter->empty() ? rows_max + 1 : kFilteredPageRecords},
                  visit);

@@ -58,7 +58,7 @@ uint32_t AttemptsOf(const StepInfo& step) {
 }
 
 double UnixMilliseconds(const std::optional<WallTime>& time) {
-  return time.has_value() ? Milliseconds(time->time_since_epoch()) : 0;
+  return time.has_value() ? http::Milliseconds(time->time_since_epoch()) : 0;
 }
 
 // Protobuf writes a control character, < or > as six bytes, and other characters as at most three times their size.
@@ -79,10 +79,10 @@ constexpr size_t kJsonBytesBesideTexts = 450;  // of a step or a workflow
 StatusOr<std::string> ParseWorkflowFilter(std::string_view text) {
   std::vector<std::string> filters(kWorkflowPhases.begin(), kWorkflowPhases.end());
   filters.emplace_back(kFailingFilter);
-  std::string filter = Normalized(text);
+  std::string filter = http::Normalized(text);
   if (filter.empty() || std::ranges::contains(filters, filter)) return filter;
   return absl::InvalidArgumentError("\"" + std::string(text) +
-                                    "\" is no phase: " + Choices(filter, filters));
+                                    "\" is no phase: " + http::Choices(filter, filters));
 }
 
 bool MatchesWorkflowFilter(const WorkflowInfo& info, std::string_view filter) {
@@ -95,7 +95,7 @@ v1::Workflow WorkflowRow(const GrainId& id, const WorkflowInfo& info, WallTime n
   row.set_target(id.ToString());
   row.set_phase(NameOfPhase(info.phase));
   row.set_version(info.version);
-  row.set_age_ms(Milliseconds(now - info.started));
+  row.set_age_ms(http::Milliseconds(now - info.started));
   row.set_error(info.error);
   row.set_unread_signals(info.unread_signals);
   row.set_failing(HasFailingStep(info));
@@ -113,7 +113,8 @@ v1::Workflow::Step WorkflowStepRow(const WorkflowInfo& info, size_t index, WallT
   row.set_sort(step.sort);
   row.set_ended(step.has_ended);
   row.set_failures(step.failures);
-  if (!HasEnded(info)) row.set_due_in_ms(Milliseconds(std::max(step.due.value_or(now), now) - now));
+  if (!HasEnded(info))
+    row.set_due_in_ms(http::Milliseconds(std::max(step.due.value_or(now), now) - now));
   row.set_error(step.error);
   row.set_state(StateOfStep(info, step));
   row.set_attempts(AttemptsOf(step));

@@ -80,9 +80,9 @@ Status WorkflowSearch::CheckKind(const std::string& kind, bool may_have_records)
   if (known == sorts_.end() ? may_have_records : known->second != Sort::kOther) return {};
   if (known == sorts_.end())
     return absl::NotFoundError("no kind of workflows is named \"" + kind +
-                               "\": " + Choices(kind, kinds()));
+                               "\": " + http::Choices(kind, kinds()));
   return absl::InvalidArgumentError("\"" + kind +
-                                    "\" is no kind of workflows: " + Choices(kind, kinds()));
+                                    "\" is no kind of workflows: " + http::Choices(kind, kinds()));
 }
 
 Status WorkflowSearch::AddSources(const std::string& kind) {

@@ -84,7 +84,7 @@ class TimelineKeeper {
   bool answers_ ABSL_GUARDED_BY(mutex_) = true;  // the last read has succeeded
   bool runs_ ABSL_GUARDED_BY(mutex_) = false;
   bool ends_ ABSL_GUARDED_BY(mutex_) = false;
-  ThreadPool thread_{{.name = "quern-timeline", .waiting_max = 1}};
+  http::ThreadPool thread_{{.name = "quern-timeline", .waiting_max = 1}};
 };
 
 }  // namespace quern::admin

@@ -7,11 +7,11 @@
 #include <boost/json.hpp>
 #undef json
 
-namespace quern::admin {
+namespace quern::http {
 
 using JsonArray = boost::quern_json::array;
 using JsonObject = boost::quern_json::object;
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_BOOST_JSON_H_

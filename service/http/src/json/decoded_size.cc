@@ -11,7 +11,7 @@
 #include "quern/runtime/internal/layout.h"
 #include "quern/runtime/limits.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 // A generated message takes about this much per declared field, and at most that much per value on the wire.
@@ -71,4 +71,4 @@ StatusOr<size_t> DecodedSize(const internal::WireForm& form, std::string_view by
       absl::StrCat("the value would take more than ", kJsonMemoryMax, " bytes of memory"));
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -9,11 +9,11 @@
 
 #include "quern/runtime/internal/wire_table.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 //   INVALID_ARGUMENT  It would exceed kJsonMemoryMax, or the bytes begin with a layout.
 StatusOr<size_t> DecodedSize(const internal::WireForm& form, std::string_view bytes);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_DECODED_SIZE_H_

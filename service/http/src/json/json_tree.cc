@@ -14,7 +14,7 @@
 #include <boost/json/src.hpp>
 #undef json
 
-namespace quern::admin {
+namespace quern::http {
 
 // Takes the events of Boost's parser (https://www.boost.org/doc/libs/1_81_0/libs/json/doc/html/json/ref/boost__json__basic_parser.html),
 // which recurses at most kJsonDepthMax times. A text with escapes comes in parts.
@@ -104,4 +104,4 @@ StatusOr<JsonTree> JsonTree::Parse(std::string_view bytes) {
                    1 + std::ranges::count(before, '\n'), ", column ", read - before.rfind('\n')));
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

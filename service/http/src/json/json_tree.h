@@ -12,7 +12,7 @@
 
 #include "quern/runtime/status.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class JsonTree {
  public:
@@ -70,6 +70,6 @@ class JsonTree {
   std::string texts_;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_JSON_TREE_H_

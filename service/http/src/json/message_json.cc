@@ -27,7 +27,7 @@
 #include "quern/runtime/utf8_text.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 namespace pb = google::protobuf;
@@ -377,4 +377,4 @@ std::string MessageJson::Definition() const {
   return absl::StrReplaceAll(text, {{" .", " "}});
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

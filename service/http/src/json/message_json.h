@@ -13,7 +13,7 @@
 #include "quern/runtime/internal/wire_table.h"
 #include "quern/runtime/status.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class MessageJson {
  public:
@@ -53,6 +53,6 @@ class MessageJson {
   bool is_wrapped_ = false;  // the type is no struct, and is sent as the one field of a message
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_MESSAGE_JSON_H_

@@ -10,7 +10,7 @@
 #include "quern/json.h"
 #include "quern/runtime/internal/json_writer.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 using FormKind = internal::WireForm::Kind;
@@ -147,23 +147,23 @@ StatusOr<std::string> EncodeTypedBody(const internal::WireForm& form, std::strin
       absl::StrCat(body.status().message(), "; a body looks like ", (*older)->Example()));
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 namespace quern::internal {
 
 StatusOr<std::string> BytesToJson(const WireForm& form, const std::string& bytes) {
-  const StatusOr<admin::PlainJson> json = admin::PlainJson::For(form);
+  const StatusOr<http::PlainJson> json = http::PlainJson::For(form);
   return json.ok() ? json->Write(bytes) : json.status();
 }
 
 StatusOr<std::string> JsonToBytes(const WireForm& form, std::string_view json,
                                   JsonOptions options) {
-  const StatusOr<admin::PlainJson> converter = admin::PlainJson::For(form);
+  const StatusOr<http::PlainJson> converter = http::PlainJson::For(form);
   if (!converter.ok()) return converter.status();
-  StatusOr<admin::EncodedBody> body =
+  StatusOr<http::EncodedBody> body =
       converter->Read({.json = json,
-                       .unknown = options.ignores_unknown_fields ? admin::UnknownFields::kIgnore
-                                                                 : admin::UnknownFields::kRefuse});
+                       .unknown = options.ignores_unknown_fields ? http::UnknownFields::kIgnore
+                                                                 : http::UnknownFields::kRefuse});
   if (!body.ok()) return body.status();
   return std::move(body->bytes);
 }

@@ -14,7 +14,7 @@
 #include "quern/runtime/internal/wire_table.h"
 #include "quern/runtime/status.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class MessageJson;
 
@@ -56,6 +56,6 @@ class PlainJson {
 // Encodes the body that a person has given to the admin port: in the form above, or in protobuf's.
 StatusOr<std::string> EncodeTypedBody(const internal::WireForm& form, std::string_view json);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_PLAIN_JSON_H_

@@ -15,7 +15,7 @@
 #include <google/protobuf/stubs/common.h>
 #include <google/protobuf/util/json_util.h>
 
-namespace quern::admin {
+namespace quern::http {
 
 // Returns the options for JSON that has the names of the .proto file, and also the fields that are
 // zero or empty.
@@ -78,6 +78,6 @@ class FirstDescriptorError final : public google::protobuf::DescriptorPool::Erro
   std::string text_;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_PROTOBUF_VERSIONS_H_

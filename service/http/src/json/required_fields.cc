@@ -14,7 +14,7 @@
 #include "quern/runtime/limits.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 using ShapeForm = internal::JsonShape::Form;
@@ -66,4 +66,4 @@ Status CheckRequiredFields(const internal::JsonShape& shape, std::string_view by
   return error;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

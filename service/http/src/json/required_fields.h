@@ -8,12 +8,12 @@
 #include "quern/runtime/internal/json_shape.h"
 #include "quern/runtime/status.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // Leaves malformed bytes to the codec.
 //   INVALID_ARGUMENT  A required field is missing, at any depth. kFieldPayload has its path.
 Status CheckRequiredFields(const internal::JsonShape& shape, std::string_view bytes);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_REQUIRED_FIELDS_H_

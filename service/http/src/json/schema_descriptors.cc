@@ -15,7 +15,7 @@
 
 #include "json/protobuf_versions.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 namespace pb = google::protobuf;
@@ -214,4 +214,4 @@ StatusOr<DescribedSchema> DescribeSchema(const Schema& schema, pb::DescriptorPoo
   return DescribedSchema{file->message_type(0), writer.times()};
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

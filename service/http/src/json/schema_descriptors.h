@@ -13,7 +13,7 @@
 #include "quern/runtime/internal/json_shape.h"
 #include "quern/runtime/status.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 using StructNames = internal::JsonShape::Declared;
 // The names for schemas that no compiler has made. They take the place of Schema::names.
@@ -34,6 +34,6 @@ StatusOr<DescribedSchema> DescribeSchema(const internal::Schema& schema,
                                          google::protobuf::DescriptorPool& pool,
                                          const NamesOfStructs& given);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_SCHEMA_DESCRIPTORS_H_

@@ -19,7 +19,7 @@
 #include "quern/http/limits.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 using internal::JsonShape;
@@ -385,4 +385,4 @@ bool LacksRequiredField(const Status& error) {
   return error.GetPayload(kMissingPayload).has_value();
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

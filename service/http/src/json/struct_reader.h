@@ -14,7 +14,7 @@
 #include "quern/runtime/internal/json_shape.h"
 #include "quern/runtime/status.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // The payload of an error that has the path of the field, such as "items[2].count".
 inline constexpr char kFieldPayload[] = "quern.field";
@@ -42,6 +42,6 @@ std::optional<size_t> FindField(const internal::JsonShape& shape, std::string_vi
 // Returns true for the error that a required field is missing.
 bool LacksRequiredField(const Status& error);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_STRUCT_READER_H_

@@ -14,7 +14,7 @@
 #include "quern/runtime/internal/utf8.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 using TextsByName = std::map<std::string, std::vector<std::string>>;
@@ -135,4 +135,4 @@ StatusOr<std::string> JsonOfTextFields(const google::protobuf::Descriptor& messa
   return json + "}";
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

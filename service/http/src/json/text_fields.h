@@ -15,7 +15,7 @@ namespace google::protobuf {
 class Descriptor;
 }
 
-namespace quern::admin {
+namespace quern::http {
 
 using TextFields = std::span<const std::pair<std::string, std::string>>;
 
@@ -28,6 +28,6 @@ Status AddTextFields(const internal::JsonShape& shape, TextFields fields, JsonTr
 StatusOr<std::string> JsonOfTextFields(const google::protobuf::Descriptor& message,
                                        TextFields fields);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_TEXT_FIELDS_H_

@@ -18,7 +18,7 @@
 
 // The text is scanned and not parsed into a tree, whose doubles would round 64-bit integers.
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 using Type = google::protobuf::Descriptor;
@@ -248,4 +248,4 @@ StatusOr<std::string> NormalizeBody(std::string_view json, const Type& type,
   return out.append(json);
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

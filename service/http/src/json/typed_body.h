@@ -9,7 +9,7 @@
 #include "json/schema_descriptors.h"
 #include "quern/runtime/status.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // Returns `json` with each duration such as "500ms" or "2 minutes" in seconds. All other bytes stay as they
 // are, also those that are no JSON or do not fit `type`. Pure.
@@ -21,6 +21,6 @@ StatusOr<std::string> NormalizeBody(std::string_view json, const google::protobu
 // Returns true for an escape that JSON does not have. Protobuf would drop its backslash.
 bool HasUnknownEscape(std::string_view json);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_TYPED_BODY_H_

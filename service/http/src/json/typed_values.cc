@@ -12,7 +12,7 @@
 
 #include "quern/runtime/internal/duration_text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 bool AreDigits(std::string_view text) {
@@ -150,4 +150,4 @@ bool IsSameName(std::string_view a, std::string_view b) {
   }
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -12,7 +12,7 @@
 #include "quern/runtime/internal/schema.h"
 #include "quern/runtime/status.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 struct IntegerRange {
   int64_t min = 0;
@@ -42,6 +42,6 @@ StatusOr<absl::Duration> ParseTypedDuration(std::string_view text);
 // Returns true if the names differ only in letter case, underscores and hyphens.
 bool IsSameName(std::string_view a, std::string_view b);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_TYPED_VALUES_H_

@@ -10,7 +10,7 @@
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/wire_format_lite.h>
 
-namespace quern::admin {
+namespace quern::http {
 
 // Calls `visit` with the number of each field, and its bytes if it has a length. It stops at malformed ones,
 // which the codec refuses.
@@ -31,6 +31,6 @@ void ForEachWireField(std::string_view bytes, const Visit& visit) {
   }
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_JSON_WIRE_FIELDS_H_

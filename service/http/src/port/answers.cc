@@ -18,7 +18,7 @@
 #include "server/http_rules.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 // Proxies and clients repeat a request after 503, which therefore only says that no handler has run.
@@ -185,4 +185,4 @@ HttpResponse FileAnswer(const internal::ExposedPart& file) {
   return response;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -8,7 +8,7 @@
 #include "port/exposed_api.h"
 #include "server/http.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 inline constexpr char kJsonType[] = "application/json";
 inline constexpr char kProtobufType[] = "application/x-protobuf";
@@ -30,6 +30,6 @@ HttpResponse ReplyAnswer(const ExposedMessage& message, bool as_protobuf, std::s
 StatusOr<HttpResponse> FunctionAnswer(HttpReply reply, const RouteOptions& options);
 HttpResponse FileAnswer(const internal::ExposedPart& file);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_ANSWERS_H_

@@ -17,7 +17,7 @@
 #include "quern/runtime/internal/duration_text.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 // The draft of the header has its value in quotes, and most clients leave them out
@@ -169,4 +169,4 @@ StatusOr<CallRequest> ReadCall(Route route, const HttpRequest& request, std::str
   return call;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

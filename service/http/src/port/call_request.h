@@ -10,7 +10,7 @@
 #include "port/route.h"
 #include "quern/runtime/headers.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // It refers to the request.
 struct CallRequest {
@@ -40,6 +40,6 @@ StatusOr<CallRequest> ReadCall(Route route, const HttpRequest& request, std::str
 // Returns the client whose share a request uses: its caller, or else its host.
 uint16_t ClientOf(const HttpRequest& request, std::string_view caller);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_CALL_REQUEST_H_

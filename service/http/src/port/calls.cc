@@ -7,7 +7,7 @@
 #include "quern/runtime/grain.h"
 #include "quern/runtime/system.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 using internal::EncodedTarget;
@@ -290,4 +290,4 @@ void Calls::Expire() {
   SetAlarm();
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -22,7 +22,7 @@
 #include "quern/runtime/internal/wake_batch.h"
 #include "quern/runtime/network_inbox.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class Calls {
  public:
@@ -108,6 +108,6 @@ class Calls {
   Time next_warning_ = Time::min();
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_CALLS_H_

@@ -11,7 +11,7 @@
 #include "quern/channel/topic_name.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 Status CannotExpose(const std::string& why) {
@@ -185,4 +185,4 @@ const internal::ExposedPart* ExposedApi::FindFile(std::string_view path) const {
   return file == files_.end() ? nullptr : file->second.get();
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -16,7 +16,7 @@
 #include "quern/http.h"
 #include "quern/runtime/grain.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 struct ExposedMessage {
   std::string name;  // in the path
@@ -83,6 +83,6 @@ inline bool RequiresKey(const GrainOptions* kind, const ExposedMessage& message)
   return kind != nullptr && std::ranges::count(kind->require_keys, message.entry->type_name()) != 0;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_EXPOSED_API_H_

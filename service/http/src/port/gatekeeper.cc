@@ -11,7 +11,7 @@
 #include "server/http_rules.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 // Looking at the file takes a system call.
@@ -175,4 +175,4 @@ HttpResponse Gatekeeper::Preflight(const HttpRequest& request) const {
   return response;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

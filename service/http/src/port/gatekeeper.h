@@ -16,7 +16,7 @@
 #include "quern/remoting/internal/reloaded.h"
 #include "server/http.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class Gatekeeper {
  public:
@@ -60,6 +60,6 @@ class Gatekeeper {
   std::string own_host_;  // the last header Host that has named this machine
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_GATEKEEPER_H_

@@ -22,7 +22,7 @@
 #include "quern/runtime/system.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 using internal::HistoryPage;
@@ -226,4 +226,4 @@ void HistoryStreams::OnPage(const std::shared_ptr<Feed>& feed, const StatusOr<Hi
   }
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

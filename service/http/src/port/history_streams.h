@@ -17,7 +17,7 @@
 #include "port/server_inbox.h"
 #include "quern/runtime/internal/history_reads.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // Stands for the last event that a grain has when the stream begins.
 inline constexpr uint64_t kEndOfHistory = UINT64_MAX;
@@ -69,6 +69,6 @@ class HistoryStreams {
   const std::shared_ptr<ServerInbox<Step>> inbox_;  // and so may asks
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_HISTORY_STREAMS_H_

@@ -7,7 +7,7 @@
 #include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/system.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 Hooks::Hooks(System& system, const HttpOptions& options, Logger& logger)
     : system_(system),
@@ -47,4 +47,4 @@ void Hooks::Run(const Route& route, HttpCall call, bool is_recheck, const Done& 
     done(absl::UnavailableError("the node has no thread for the authentication: try again"));
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -12,7 +12,7 @@
 #include "quern/runtime/logger.h"
 #include "server/thread_pool.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class Hooks {
  public:
@@ -36,6 +36,6 @@ class Hooks {
   ThreadPool rechecks_;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_HOOKS_H_

@@ -22,7 +22,7 @@
 namespace quern {
 namespace {
 
-Status CheckHttpOptions(const HttpOptions& options, const admin::ListenOptions& listener) {
+Status CheckHttpOptions(const HttpOptions& options, const http::ListenOptions& listener) {
   if (options.expose.empty()) {
     return absl::InvalidArgumentError(
         "http.listen: the program exposes nothing; list its protocols in http.expose");
@@ -44,10 +44,10 @@ Status CheckHttpOptions(const HttpOptions& options, const admin::ListenOptions& 
     return absl::InvalidArgumentError("http.body_bytes_max: it must be from 1 to " +
                                       std::to_string(kJsonMemoryMax));
   }
-  return admin::CheckTlsFiles("http", listener);
+  return http::CheckTlsFiles("http", listener);
 }
 
-Status CheckHistories(System& system, const admin::ExposedApi& api) {
+Status CheckHistories(System& system, const http::ExposedApi& api) {
   for (const auto& [kind, history] : api.histories()) {
     const GrainOptions* const hosted = internal::EncodedTarget::OptionsOfKind(system, kind);
     if (hosted != nullptr && !hosted->keep_events)
@@ -76,52 +76,52 @@ class HttpPort::Impl {
   std::string address_;
   std::atomic<bool> is_open_ = false;
   absl::Mutex stopping_;
-  admin::ExposedApi api_;
-  std::optional<admin::PortBudgets> budgets_;
-  std::optional<admin::HttpServer> server_;
-  std::deque<admin::ServiceRoutes> routes_;  // one per thread of the server
-  std::vector<std::unique_ptr<admin::TopicFeed>> feeds_;
-  std::optional<admin::Hooks> hooks_;
+  http::ExposedApi api_;
+  std::optional<http::PortBudgets> budgets_;
+  std::optional<http::HttpServer> server_;
+  std::deque<http::ServiceRoutes> routes_;  // one per thread of the server
+  std::vector<std::unique_ptr<http::TopicFeed>> feeds_;
+  std::optional<http::Hooks> hooks_;
 };
 
 Status HttpPort::Impl::Start() {
-  const admin::ListenOptions listener{.listen = options_.listen,
-                                      .certificate_file = options_.certificate_file,
-                                      .private_key_file = options_.private_key_file,
-                                      .ca_file = options_.ca_file,
-                                      .proxies = options_.proxies};
+  const http::ListenOptions listener{.listen = options_.listen,
+                                     .certificate_file = options_.certificate_file,
+                                     .private_key_file = options_.private_key_file,
+                                     .ca_file = options_.ca_file,
+                                     .proxies = options_.proxies};
   if (Status valid = CheckHttpOptions(options_, listener); !valid.ok()) return valid;
-  StatusOr<admin::ExposedApi> api = admin::ExposedApi::Of(options_.expose);
+  StatusOr<http::ExposedApi> api = http::ExposedApi::Of(options_.expose);
   if (!api.ok()) return api.status();
   api_ = *std::move(api);
   if (Status valid = CheckHistories(system_, api_); !valid.ok()) return valid;
   const size_t connections_max =
       std::min(static_cast<size_t>(options_.connections_max), remoting::DescriptorsMax() / 4 * 3);
-  const auto count = [&counts = system_.Service<admin::HttpResponseCounts>()](unsigned status) {
+  const auto count = [&counts = system_.Service<http::HttpResponseCounts>()](unsigned status) {
     counts.Count(status);
   };
   const auto threads = static_cast<size_t>(
       options_.threads != 0 ? options_.threads : std::clamp(system_.workers(), 1, kHttpThreadsMax));
   budgets_.emplace(static_cast<size_t>(options_.calls_max), connections_max * 9 / 10);
-  server_.emplace(admin::HttpServerOptions{.name = "the HTTP port",
-                                           .prefix = "http",
-                                           .body_bytes_max = options_.body_bytes_max,
-                                           .connections_max = connections_max,
-                                           .buffers = budgets_->buffers,
-                                           .idle_timeout = options_.idle_timeout,
-                                           .refusal = admin::RefusalAnswer,
-                                           .on_response = count,
-                                           .threads = threads,
-                                           .needs_host = true},
-                  system_.logger(), [this](admin::HttpRequest&& request, admin::Respond respond) {
-                    admin::ServiceRoutes& routes = routes_[request.client.loop];
+  server_.emplace(http::HttpServerOptions{.name = "the HTTP port",
+                                          .prefix = "http",
+                                          .body_bytes_max = options_.body_bytes_max,
+                                          .connections_max = connections_max,
+                                          .buffers = budgets_->buffers,
+                                          .idle_timeout = options_.idle_timeout,
+                                          .refusal = http::RefusalAnswer,
+                                          .on_response = count,
+                                          .threads = threads,
+                                          .needs_host = true},
+                  system_.logger(), [this](http::HttpRequest&& request, http::Respond respond) {
+                    http::ServiceRoutes& routes = routes_[request.client.loop];
                     if (is_open_) return routes.Handle(std::move(request), std::move(respond));
-                    system_.Service<admin::HttpResponseCounts>().CountRefusal();
-                    respond(admin::RefusalAnswer(503, "this node is starting: try another one"));
+                    system_.Service<http::HttpResponseCounts>().CountRefusal();
+                    respond(http::RefusalAnswer(503, "this node is starting: try another one"));
                   });
   hooks_.emplace(system_, options_, system_.logger());
   for (size_t i = 0; i < threads; ++i) {
-    routes_.emplace_back(admin::ServiceRoutes::Port{system_, options_, api_, *budgets_, *hooks_},
+    routes_.emplace_back(http::ServiceRoutes::Port{system_, options_, api_, *budgets_, *hooks_},
                          server_->loop(i));
   }
   StatusOr<std::string> bound = server_->Listen(listener);
@@ -133,8 +133,8 @@ Status HttpPort::Impl::Start() {
 
 // Reads the tokens, and subscribes to the topics.
 Status HttpPort::Impl::Prepare() {
-  std::vector<admin::TopicStreams*> streams;
-  for (admin::ServiceRoutes& routes : routes_) {
+  std::vector<http::TopicStreams*> streams;
+  for (http::ServiceRoutes& routes : routes_) {
     if (Status loaded = routes.gatekeeper().Load(); !loaded.ok()) return loaded;
     streams.push_back(&routes.topics());
   }
@@ -148,10 +148,10 @@ Status HttpPort::Impl::Prepare() {
       options_.certificate_file.empty() && options_.proxies.empty()) {
     return absl::FailedPreconditionError("http.listen: tokens and logins would reach " +
                                          options_.listen +
-                                         " in clear text: " + admin::AdviceOnClearText("http"));
+                                         " in clear text: " + http::AdviceOnClearText("http"));
   }
   for (size_t pattern = 0; pattern < api_.topics().size(); ++pattern) {
-    auto feed = admin::TopicFeed::Start({system_.topics(), *budgets_, streams}, api_, pattern);
+    auto feed = http::TopicFeed::Start({system_.topics(), *budgets_, streams}, api_, pattern);
     if (!feed.ok()) return feed.status();
     feeds_.push_back(*std::move(feed));
   }
@@ -175,7 +175,7 @@ void HttpPort::Impl::Stop() {
   server_->Drain(std::min(last_reply - now, (internal::StopDeadlineOf(system_) - now) / 2));
   server_->Stop();
   hooks_.reset();
-  for (admin::ServiceRoutes& routes : routes_) routes.topics().inbox().Close();
+  for (http::ServiceRoutes& routes : routes_) routes.topics().inbox().Close();
   feeds_.clear();
   routes_.clear();
   server_.reset();

@@ -12,7 +12,7 @@
 
 #include "json/typed_values.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 constexpr char kBase64[] =
@@ -334,4 +334,4 @@ JsonObject JsonSchemas::Of(const google::protobuf::FieldDescriptor& field) {
   }
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -16,7 +16,7 @@ class Descriptor;
 class FieldDescriptor;
 }  // namespace google::protobuf
 
-namespace quern::admin {
+namespace quern::http {
 
 class JsonSchemas {
  public:
@@ -53,6 +53,6 @@ class JsonSchemas {
   std::map<std::string, JsonObject> components_ = {{"Error", ErrorSchema()}};
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_JSON_SCHEMAS_H_

@@ -7,7 +7,7 @@
 #include "quern/runtime/grain_id.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 // The beginnings of the names of headers that say nothing about who calls.
@@ -55,4 +55,4 @@ StatusOr<std::string> KeyOfUnnamedCaller(std::string_view key, const HttpRequest
                       absl::Hex(StableHash(credentials, 1), absl::kZeroPad16));
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -10,7 +10,7 @@
 #include "quern/runtime/status.h"
 #include "server/http.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // How a request was let in.
 struct Admittance {
@@ -24,6 +24,6 @@ struct Admittance {
 StatusOr<std::string> KeyOfUnnamedCaller(std::string_view key, const HttpRequest& request,
                                          Admittance admittance);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_KEY_SCOPE_H_

@@ -5,12 +5,12 @@
 
 #include <string_view>
 
-namespace quern::admin {
+namespace quern::http {
 
 inline constexpr std::string_view kLiveScriptPath = "/v1/live.js";
 
 std::string_view LiveScript();
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_LIVE_SCRIPT_H_

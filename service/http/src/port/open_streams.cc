@@ -6,7 +6,7 @@
 
 #include "port/answers.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 HttpResponse OpenStreams::Open(uint16_t client, Right right, Join join) {
   const size_t bytes = right.bytes - std::min(right.bytes, kUncountedBytes);
@@ -68,4 +68,4 @@ void OpenStreams::Recheck(const std::shared_ptr<Entry>& entry, Time now) {
   });
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

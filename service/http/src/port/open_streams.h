@@ -14,7 +14,7 @@
 #include "port/port_budgets.h"
 #include "server/http_server.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 inline constexpr char kLostEvent[] = "event: lost\ndata: {}\n\n";
 
@@ -58,6 +58,6 @@ class OpenStreams {
   Time next_heartbeat_ = {};
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_OPEN_STREAMS_H_

@@ -12,7 +12,7 @@
 #include "port/json_schemas.h"
 #include "quern/http/limits.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 // Returns the member `name`, which is added as an empty object if it is new.
@@ -243,4 +243,4 @@ std::string OpenApiOf(const ExposedApi& api, const OpenApiFacts& facts) {
   return boost::quern_json::serialize(file) + "\n";
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -8,7 +8,7 @@
 
 #include "port/exposed_api.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 struct OpenApiFacts {
   std::string title;
@@ -20,6 +20,6 @@ struct OpenApiFacts {
 
 std::string OpenApiOf(const ExposedApi& api, const OpenApiFacts& facts);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_OPENAPI_H_

@@ -7,7 +7,7 @@
 
 #include "quern/support/url.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 StatusOr<PathPattern> PathPattern::Parse(std::string_view route) {
   using enum Segment::Kind;
@@ -97,4 +97,4 @@ bool PathPattern::TakesSameRequests(const PathPattern& other) const {
          });
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

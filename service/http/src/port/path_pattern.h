@@ -11,7 +11,7 @@
 
 #include "quern/http/options.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class PathPattern {
  public:
@@ -42,6 +42,6 @@ class PathPattern {
   std::vector<Segment> segments_;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_PATH_PATTERN_H_

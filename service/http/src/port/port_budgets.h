@@ -11,7 +11,7 @@
 #include "quern/http/limits.h"
 #include "server/http.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 struct PortBudgets {
   static constexpr size_t kHistoryReadsMax = 32;
@@ -33,6 +33,6 @@ struct PortBudgets {
   std::shared_ptr<Budget> buffers = Budget::Make(kHttpMemoryMax / 2);
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_PORT_BUDGETS_H_

@@ -16,7 +16,7 @@
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class ProviderErrorLog {
  public:
@@ -48,6 +48,6 @@ class ProviderErrorLog {
   int64_t skipped_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_PROVIDER_ERROR_LOG_H_

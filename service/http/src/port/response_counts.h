@@ -15,7 +15,7 @@
 #include "quern/runtime/system.h"
 #include "quern/runtime/system_service.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class HttpResponseCounts final : public SystemService {
  public:
@@ -53,6 +53,6 @@ inline HttpResponse CountedRefusal(System& system, const Status& why) {
   return ErrorAnswer(why);
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_RESPONSE_COUNTS_H_

@@ -14,7 +14,7 @@
 #include "quern/support/url.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 constexpr std::string_view kPortRoot = "/v1/";
@@ -195,4 +195,4 @@ HttpCall CallOf(const Route& route, const HttpRequest& request, std::string call
   return call;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

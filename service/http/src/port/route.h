@@ -11,7 +11,7 @@
 #include "port/exposed_api.h"
 #include "server/http.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 struct Route {
   enum class To : uint8_t { kMessage, kFunction, kTopics, kHistory, kOpenApi, kFile };
@@ -53,6 +53,6 @@ std::string AuthorizationOf(const HttpRequest& request, bool is_stream);
 // Returns the request as the program sees it, without its body and its form.
 HttpCall CallOf(const Route& route, const HttpRequest& request, std::string caller);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_ROUTE_H_

@@ -11,7 +11,7 @@
 #include "quern/runtime/system.h"
 #include "quern/runtime/system_service.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 struct RunRoute {
@@ -65,4 +65,4 @@ StatusOr<internal::EncodedTarget> SpawnRouteActor(System& system, std::shared_pt
   return internal::EncodedTarget::Find(system, "/" + name);
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -9,7 +9,7 @@
 #include "port/exposed_api.h"
 #include "quern/runtime/internal/encoded_target.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 struct RouteJob {
   Exposed route;
@@ -21,6 +21,6 @@ struct RouteJob {
 // Returns the actor, which takes one ask of its only message. It shares the job with its caller.
 StatusOr<internal::EncodedTarget> SpawnRouteActor(System& system, std::shared_ptr<RouteJob> job);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_ROUTE_ACTOR_H_

@@ -14,7 +14,7 @@
 
 #include "server/http_server.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 template <typename T>
 class ServerInbox {
@@ -61,6 +61,6 @@ class ServerInbox {
   std::vector<T> taken_;  // only for the thread of the server
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_SERVER_INBOX_H_

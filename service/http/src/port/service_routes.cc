@@ -9,7 +9,7 @@
 #include "port/response_counts.h"
 #include "quern/runtime/system.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 // A page of another origin reads only the headers that are exposed to it (https://fetch.spec.whatwg.org/#http-responses).
@@ -156,4 +156,4 @@ OpenStreams::Right ServiceRoutes::RightOf(Visit visit) {
   return {std::move(check), visit.began, bytes};
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

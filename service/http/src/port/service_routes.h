@@ -14,7 +14,7 @@
 #include "port/open_streams.h"
 #include "port/topic_streams.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class ServiceRoutes {
  public:
@@ -57,6 +57,6 @@ class ServiceRoutes {
   HistoryStreams histories_;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_SERVICE_ROUTES_H_

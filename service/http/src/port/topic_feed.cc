@@ -10,7 +10,7 @@
 #include "quern/runtime/internal/json_text.h"
 #include "quern/runtime/internal/start_thread.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 constexpr Duration kLossLookEvery = std::chrono::milliseconds(500);
@@ -93,4 +93,4 @@ void TopicFeed::Send(const std::string& topic, std::string text) {
   batch_bytes_ = 0;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -14,7 +14,7 @@
 #include "port/port_budgets.h"
 #include "port/topic_streams.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class TopicFeed {
  public:
@@ -53,6 +53,6 @@ class TopicFeed {
   std::thread thread_;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_TOPIC_FEED_H_

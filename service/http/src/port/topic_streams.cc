@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace quern::admin {
+namespace quern::http {
 
 struct TopicStreams::Member {
   struct Place {
@@ -61,4 +61,4 @@ void TopicStreams::Send(const Event& event) {
   send(members.find(api_.topics()[event.pattern]->name));
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -16,7 +16,7 @@
 #include "port/route.h"
 #include "port/server_inbox.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class TopicStreams {
  public:
@@ -53,6 +53,6 @@ class TopicStreams {
   ServerInbox<Event> inbox_;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_PORT_TOPIC_STREAMS_H_

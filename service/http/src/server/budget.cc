@@ -5,7 +5,7 @@
 
 #include <absl/hash/hash.h>
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 // All clients behind a proxy have one address, so a client may take nearly all.
@@ -50,4 +50,4 @@ void Budget::Return(uint64_t holders, uint32_t amount) {
   if (used_.fetch_sub(amount, std::memory_order_acq_rel) == amount) delete this;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -17,7 +17,7 @@
 
 #include "quern/runtime/credit.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class Budget final : private CreditAccount {
  public:
@@ -49,6 +49,6 @@ class Budget final : private CreditAccount {
   Counts grains_{};
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_BUDGET_H_

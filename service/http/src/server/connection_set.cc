@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-namespace quern::admin {
+namespace quern::http {
 
 ConnectionSet::Member::Member(ConnectionSet& set)
     : set_(set), list_(&set.waiting_), place_(list_->insert(list_->end(), this)) {
@@ -40,4 +40,4 @@ void ConnectionSet::Drain() {
   for (Member* member : all) member->Drain();
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -12,7 +12,7 @@
 
 #include "server/http.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class ConnectionSet {
  public:
@@ -69,6 +69,6 @@ class ConnectionSet {
   bool drains_ = false;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_CONNECTION_SET_H_

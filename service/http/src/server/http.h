@@ -16,7 +16,7 @@
 
 #include "server/budget.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // The facts about the other end of a connection.
 struct HttpClient {
@@ -126,6 +126,6 @@ using Respond = std::function<void(HttpResponse)>;
 // Runs on the thread of the connection, and must not block. A request that it does not take is reused.
 using HttpHandler = std::function<void(HttpRequest&&, Respond)>;
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_HTTP_H_

@@ -13,7 +13,7 @@
 #include "server/output_queue.h"
 #include "server/request_parser.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 using boost::system::error_code;
@@ -327,4 +327,4 @@ void StartConnection(std::unique_ptr<SocketStream> stream, HttpClient client,
       ->BeginRequest();
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -10,12 +10,12 @@
 #include "server/http.h"
 #include "server/socket_stream.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // Starts to read.
 void StartConnection(std::unique_ptr<SocketStream> stream, HttpClient client,
                      std::shared_ptr<ConnectionSet> set);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_HTTP_CONNECTION_H_

@@ -8,7 +8,7 @@
 #include "quern/remoting/internal/address.h"
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // A page from elsewhere can make its own name resolve to 127.0.0.1 (DNS rebinding), and its requests then
 // have that name. Browsers never look up "localhost" and the names below it (RFC 6761, 6.3).
@@ -59,4 +59,4 @@ Status CheckTlsFiles(const std::string& prefix, const ListenOptions& options) {
                                     " is missing: TLS needs a certificate and its key");
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

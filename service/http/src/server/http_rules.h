@@ -8,7 +8,7 @@
 #include "quern/runtime/status.h"
 #include "server/http.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // Returns true if the header Host is empty, or names a loopback address.
 bool NamesThisMachine(const std::string& host);
@@ -24,6 +24,6 @@ Status CheckTlsFiles(const std::string& prefix, const ListenOptions& options);
 // Returns the settings that keep the secrets of the port "admin" or "http" off the network.
 std::string AdviceOnClearText(const std::string& prefix);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_HTTP_RULES_H_

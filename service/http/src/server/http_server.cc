@@ -26,7 +26,7 @@
 #include "quern/support/futex.h"
 #include "server/listener.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 namespace asio = boost::asio;
@@ -249,4 +249,4 @@ bool HttpServer::is_on_network() const { return impl_->is_on_network(); }
 void HttpServer::Drain(Duration timeout) { impl_->Drain(timeout); }
 void HttpServer::Stop() { impl_->Stop(); }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -12,7 +12,7 @@
 #include "quern/runtime/status.h"
 #include "server/http.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // One thread of a server.
 class HttpLoop {
@@ -65,6 +65,6 @@ class HttpServer {
   const std::unique_ptr<Impl> impl_;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_HTTP_SERVER_H_

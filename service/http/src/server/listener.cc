@@ -11,7 +11,7 @@
 
 #include "server/http_connection.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 namespace asio = boost::asio;
@@ -202,4 +202,4 @@ HttpClient Listener::Describe(int fd) {
   return client;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

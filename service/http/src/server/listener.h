@@ -17,7 +17,7 @@
 #include "server/proxies.h"
 #include "server/socket_stream.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class Listener {
  public:
@@ -62,6 +62,6 @@ class Listener {
   Time next_log_ = Time::min();
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_LISTENER_H_

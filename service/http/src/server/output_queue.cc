@@ -11,7 +11,7 @@
 
 #include "quern/runtime/clock.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 // RFC 9110, 6.6.1 and 5.6.7. The names are those of the locale "C", whatever the program has chosen.
@@ -35,9 +35,9 @@ const std::string& DateLine() {
 
 void OutputQueue::AddResponse(HttpResponse& response, bool keeps_alive, bool is_head,
                               Budget* buffers, uint16_t holder) {
-  namespace http = boost::beast::http;
+  namespace beast_http = boost::beast::http;
   const bool has_body = response.status != 204 && response.status != 304;
-  const auto reason = http::obsolete_reason(static_cast<http::status>(response.status));
+  const auto reason = beast_http::obsolete_reason(static_cast<beast_http::status>(response.status));
   absl::StrAppend(&own_, "HTTP/1.1 ", response.status, " ",
                   absl::string_view(reason.data(), reason.size()), "\r\n", DateLine());
   if (has_body) {
@@ -93,4 +93,4 @@ void OutputQueue::Consume(size_t bytes) {
   written_ = 0;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

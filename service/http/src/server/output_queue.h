@@ -11,7 +11,7 @@
 
 #include "server/http.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class OutputQueue {
  public:
@@ -36,6 +36,6 @@ class OutputQueue {
   size_t written_ = 0;  // of own_, or of the first text if that is empty
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_OUTPUT_QUEUE_H_

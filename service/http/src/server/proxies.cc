@@ -8,7 +8,7 @@
 
 #include "text/text.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 absl::uint128 NumberOfAddress(const in_addr& four) {
@@ -59,4 +59,4 @@ bool Proxies::Contains(const remoting::SocketAddress& peer) const {
   });
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -11,7 +11,7 @@
 #include "quern/remoting/internal/socket.h"
 #include "quern/runtime/status.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class Proxies {
  public:
@@ -32,6 +32,6 @@ class Proxies {
   std::vector<Network> networks_;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_PROXIES_H_

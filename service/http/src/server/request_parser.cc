@@ -8,10 +8,10 @@
 
 #include "quern/http/limits.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
-namespace http = boost::beast::http;
+namespace beast_http = boost::beast::http;
 
 // Removes "http://HOST" from a target in absolute form, and returns HOST, which replaces the header
 // Host (RFC 9112, 3.2.2).
@@ -47,27 +47,28 @@ std::optional<RequestParser::Refusal> RequestParser::Parse(std::string& bytes) {
     parsed += more;
     // Beast's own limit forgets the lines that an earlier call has parsed.
     if (in_header && (header_bytes_ += more) > kHttpHeaderBytesMax)
-      error = http::error::header_limit;
+      error = beast_http::error::header_limit;
   }
   bytes.erase(0, parsed);
-  if (error && error != http::error::need_more) return RefusalOf(error);
+  if (error && error != beast_http::error::need_more) return RefusalOf(error);
   // Beast limits neither the extensions of a chunk nor trailers.
-  if (!is_done() && bytes.size() > kHttpHeaderBytesMax) return RefusalOf(http::error::header_limit);
+  if (!is_done() && bytes.size() > kHttpHeaderBytesMax)
+    return RefusalOf(beast_http::error::header_limit);
   return std::nullopt;
 }
 
 RequestParser::Refusal RequestParser::RefusalOf(const Error& error) const {
-  if (error == http::error::header_limit)
+  if (error == beast_http::error::header_limit)
     return {431, absl::StrCat("the headers exceed ", kHttpHeaderBytesMax, " bytes")};
-  if (error == http::error::body_limit)
+  if (error == beast_http::error::body_limit)
     return {413, absl::StrCat("the body exceeds ", options_.body_bytes_max, " bytes")};
   return {400,
           "this is no HTTP/1.1 request: " + (mistake_ != nullptr ? mistake_ : error.message())};
 }
 
-void RequestParser::on_request_impl(http::verb verb, Text method, Text whole_target, int version,
-                                    Error& /*error*/) {
-  is_head_ = verb == http::verb::head;
+void RequestParser::on_request_impl(beast_http::verb verb, Text method, Text whole_target,
+                                    int version, Error& /*error*/) {
+  is_head_ = verb == beast_http::verb::head;
   is_http11_ = version == 11;
   request_.method = is_head_ ? "GET" : std::string_view(method);
   std::string_view target = whole_target;
@@ -77,8 +78,9 @@ void RequestParser::on_request_impl(http::verb verb, Text method, Text whole_tar
   request_.query = target.substr(std::min(question + 1, target.size()));
 }
 
-void RequestParser::on_field_impl(http::field field, Text name, Text value, Error& /*error*/) {
-  using enum http::field;
+void RequestParser::on_field_impl(beast_http::field field, Text name, Text value,
+                                  Error& /*error*/) {
+  using enum beast_http::field;
   if (has_header_ended_ || field == content_length) return;  // a trailer must not pose as a header
   if (field == host && ++hosts_ > 1) mistake_ = "it has the header Host twice";
   // Beast takes a request with another coding for one without a body (RFC 9112, 6.3 demands 400).
@@ -105,7 +107,7 @@ void RequestParser::on_header_impl(Error& error) {
   has_header_ended_ = true;
   request_.headers.resize(other_headers_);
   if (hosts_ == 0 && is_http11_ && options_.needs_host) mistake_ = "it lacks the header Host";
-  if (mistake_ != nullptr) error = http::error::bad_value;
+  if (mistake_ != nullptr) error = beast_http::error::bad_value;
 }
 
 size_t RequestParser::on_body_impl(Text body, Error& /*error*/) {
@@ -113,4 +115,4 @@ size_t RequestParser::on_body_impl(Text body, Error& /*error*/) {
   return body.size();
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -12,7 +12,7 @@
 
 #include "server/http.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 class RequestParser final : private boost::beast::http::basic_parser<true> {
  public:
@@ -67,6 +67,6 @@ class RequestParser final : private boost::beast::http::basic_parser<true> {
   bool has_header_ended_ = false;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_REQUEST_PARSER_H_

@@ -20,7 +20,7 @@
 #include "quern/runtime/status.h"
 #include "server/http.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 using Socket = boost::asio::basic_stream_socket<boost::asio::generic::stream_protocol,
                                                 boost::asio::io_context::executor_type>;
@@ -51,6 +51,6 @@ using StreamMaker = std::function<std::unique_ptr<SocketStream>(Socket)>;
 StatusOr<StreamMaker> TlsStreams(const ListenOptions& options, const HttpServerOptions& server,
                                  Logger& logger);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_SOCKET_STREAM_H_

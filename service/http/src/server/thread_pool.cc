@@ -5,7 +5,7 @@
 #include <system_error>
 #include <utility>
 
-namespace quern::admin {
+namespace quern::http {
 
 bool ThreadPool::Post(std::function<void()> work, bool always) {
   const absl::MutexLock lock(&mutex_);
@@ -53,4 +53,4 @@ void ThreadPool::Stop() {
   for (std::thread& thread : threads) thread.join();
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

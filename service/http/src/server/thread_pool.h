@@ -14,7 +14,7 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
-namespace quern::admin {
+namespace quern::http {
 
 class ThreadPool {
  public:
@@ -46,6 +46,6 @@ class ThreadPool {
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_SERVER_THREAD_POOL_H_

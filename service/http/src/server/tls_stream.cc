@@ -16,7 +16,7 @@
 #include "quern/support/tls.h"
 #include "server/socket_stream.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 namespace ssl = boost::asio::ssl;
@@ -213,4 +213,4 @@ StatusOr<StreamMaker> TlsStreams(const ListenOptions& options, const HttpServerO
   };
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

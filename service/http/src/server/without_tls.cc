@@ -2,7 +2,7 @@
 
 #include "server/socket_stream.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 StatusOr<StreamMaker> TlsStreams(const ListenOptions& /*options*/, const HttpServerOptions& server,
                                  Logger& /*logger*/) {
@@ -10,4 +10,4 @@ StatusOr<StreamMaker> TlsStreams(const ListenOptions& /*options*/, const HttpSer
                                     ".certificate_file needs a build with QUERN_BUILD_TLS");
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -12,7 +12,7 @@
 #include "quern/runtime/internal/utf8.h"
 #include "quern/support/url.h"
 
-namespace quern::admin {
+namespace quern::http {
 namespace {
 
 std::string QueryDecoded(std::string_view text) {
@@ -92,4 +92,4 @@ StatusOr<std::vector<std::pair<std::string, std::string>>> ParseQuery(std::strin
   return parameters;
 }
 
-}  // namespace quern::admin
+}  // namespace quern::http

@@ -13,7 +13,7 @@
 #include "quern/runtime/clock.h"
 #include "quern/runtime/status.h"
 
-namespace quern::admin {
+namespace quern::http {
 
 // Returns `text` as UTF-8 of at most `bytes_max` bytes: other bytes become '?', and a cut one ends in "...".
 std::string CleanText(std::string_view text, size_t bytes_max);
@@ -36,6 +36,6 @@ double Milliseconds(Duration duration);
 //   INVALID_ARGUMENT  A '%' is not followed by two hexadecimal digits.
 StatusOr<std::vector<std::pair<std::string, std::string>>> ParseQuery(std::string_view query);
 
-}  // namespace quern::admin
+}  // namespace quern::http
 
 #endif  // QUERN_HTTP_SRC_TEXT_TEXT_H_
