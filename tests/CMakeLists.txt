@@ -10,16 +10,16 @@ if(QUERN_MOLD AND QUERN_DEVELOPER)
 endif()
 
 # The tree mirrors the modules; bench, compile_fail, examples and integration stand beside them.
-set(suites support runtime runtime/scheduler telemetry examples samples bench compile_fail package docs)
+set(suites runtime/support runtime runtime/scheduler service/admin/telemetry examples samples bench compile_fail package tools/docs)
 if(TARGET quern_control_plane_nats)  # some tests of clusters need it, too
-  list(APPEND suites remoting tools cluster cluster/nats cluster/etcd cluster/membership datacenter simulation integration compat node admin
-       postgres http fetch keys history releases record service_metrics python shop transactions storm)
+  list(APPEND suites remoting tools cluster cluster/nats cluster/etcd cluster/membership datacenter cluster/simulation integration compat service/node service/admin
+       runtime/postgres service/http runtime/fetch service/http/keys service/durable/history service/node/releases runtime/record service/admin/metrics python samples/shop service/durable/transactions storm)
 endif()
 if(TARGET quern_control_plane_nats)
-  list(APPEND suites dashboard deploy)
+  list(APPEND suites service/admin/dashboard deploy)
 endif()
 if(TARGET quern_gossip)
-  list(APPEND suites gossip channel setup)
+  list(APPEND suites remoting/gossip cluster/channel service/durable tools/setup)
 endif()
 foreach(suite ${suites})
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${suite}/CMakeLists.txt)

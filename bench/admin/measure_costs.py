@@ -34,7 +34,7 @@ PAGES = ("overview", "actors?under=/clerk&children_only=1", "top", "kinds", "gra
 class Node(processes.Process):
     def __init__(self, build: pathlib.Path, name: str, control_plane: str) -> None:
         super().__init__(name, ["env", f"QUERN_NODE={name}", f"QUERN_CLUSTER={CLUSTER}", f"QUERN_CONTROL_PLANE={control_plane}",
-                                "QUERN_ADMIN_LISTEN=0", "QUERN_ADMIN_WRITABLE=yes", os.fspath(build / "tests/admin/quern_admin_node")])
+                                "QUERN_ADMIN_LISTEN=0", "QUERN_ADMIN_WRITABLE=yes", os.fspath(build / "tests/service/admin/quern_admin_node")])
         self.url = "http://" + self.wait_for("serving: ", PATIENCE, "the node starts").split()[1] + "/api/v1/"
 
     def call(self, method: str, body: object = None) -> dict[str, typing.Any]:

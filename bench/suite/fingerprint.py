@@ -10,7 +10,7 @@ NOT_MEASURED = ("*.md", "docs", "tests", "bench/suite/causes.toml", "bench/suite
                 "cmake/asan", "cmake/tsan*", "*/fuzz/*",
                 *(f"tools/drivers/{name}.sh" for name in ("clean", "dashboard", "docs", "faults", "fuzz", "lint", "package", "sanitize", "sim")))
 # `cluster` and `admin` measure these programs.
-MEASURED_TESTS = ("tests/integration/*.cc", "tests/integration/*.h", "tests/admin/node.cc",
+MEASURED_TESTS = ("tests/integration/*.cc", "tests/integration/*.h", "tests/service/admin/node.cc",
                   *(f":!tests/integration/{name}.cc" for name in ("*_node", "postgres_pair", "store_tool")))
 _PATHSPECS = (tuple(f":!{path}" for path in NOT_MEASURED), MEASURED_TESTS)  # two, because git lets an exclusion win
 

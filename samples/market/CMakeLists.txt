@@ -1,4 +1,4 @@
-# tests/shop runs this program. `quern new --service` copies its files, and the page of samples/shop (tools/CMakeLists.txt).
+# tests/samples/shop runs this program. `quern new --service` copies its files, and the page of samples/shop (tools/CMakeLists.txt).
 if(NOT TARGET quern_sample_shop OR NOT TARGET quern_fetch)
   return()
 endif()

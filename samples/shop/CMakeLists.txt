@@ -1,4 +1,4 @@
-# tests/shop runs these programs. samples/market uses the same page.
+# tests/samples/shop runs these programs. samples/market uses the same page.
 if(NOT TARGET quern_node OR NOT TARGET quern_sqlite_state_store)
   return()
 endif()

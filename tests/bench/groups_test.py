@@ -200,7 +200,7 @@ class PublicationTest(Folder):
             self.program(path, "changed")
 
         self.assertEqual((fingerprint.measured_commit(self.folder), fingerprint.has_changes(self.folder)), (self.first, False))
-        for path in ("tests/admin/node.cc", "tests/integration/node.cc", "bench/suite/row.py"):
+        for path in ("tests/service/admin/node.cc", "tests/integration/node.cc", "bench/suite/row.py"):
             self.assertEqual(self.commit(path), fingerprint.measured_commit(self.folder))
 
     def test_a_second_sitting_measures_only_what_has_failed(self) -> None:

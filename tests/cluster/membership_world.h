@@ -289,7 +289,7 @@ inline Process::Process(World& world_in, const std::string& name, uint8_t number
   options.store = {7, 1};
   options.self = self;
   options.lease = world.lease;
-  options.lease.outage_max = {};  // tests/simulation covers the peer lease
+  options.lease.outage_max = {};  // tests/cluster/simulation covers the peer lease
   options.proof_of_exit = world.proof_of_exit;
   options.trust_connection_resets = world.trust_connection_resets;
   options.beyond_loopback = world.beyond_loopback;

@@ -343,7 +343,7 @@ class MonitoringTest(DeployTest):
                     "QUERN_ADMIN_TOKEN_FILE": self.mount(job["authorization"]["credentials_file"], self.folder / "token")}
         variables = [one["query"] for one in self.BOARD["templating"]["list"] if one["type"] == "query"]
         queries = self.QUERIES + variables + [rule["expr"] for rule in self.ALERTS]
-        busy = BUILD / "tests/dashboard/quern_shop_node"
+        busy = BUILD / "tests/service/admin/dashboard/quern_shop_node"
         node = Node(self, {**settings, "SHOP_SCHEDULES": "1"}, busy)
 
         def page():

@@ -1,4 +1,4 @@
-// The example of the exporter's header. tests/telemetry/otlp_test.py has the tests with a collector.
+// The example of the exporter's header. tests/service/admin/telemetry/otlp_test.py has the tests with a collector.
 
 #include <string>
 

@@ -1,4 +1,4 @@
-#include "../postgres/server.h"
+#include "../runtime/postgres/server.h"
 #include "quern/quern.h"
 
 namespace postgres_example {

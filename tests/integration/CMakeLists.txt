@@ -36,7 +36,7 @@ if(TARGET quern_sample_cluster_hello AND TARGET quern_tool)
 endif()
 
 if(TARGET quern_node AND TARGET quern_sqlite_state_store)
-  quern_cc_binary(NAME quern_schedule_node SRCS ../channel/schedule/node_main.cc DEPS quern::node quern::channel_actors UNOPTIMISED)
+  quern_cc_binary(NAME quern_schedule_node SRCS ../service/durable/schedule/node_main.cc DEPS quern::node quern::channel_actors UNOPTIMISED)
   add_test(NAME integration.schedules
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/schedules_test.py $<TARGET_FILE:quern_schedule_node>)
   set_tests_properties(integration.schedules PROPERTIES LABELS integration TIMEOUT 300 SKIP_RETURN_CODE 77)

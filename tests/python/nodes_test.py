@@ -1,4 +1,4 @@
-"""Both clients against real nodes (tests/http/node.cc)."""
+"""Both clients against real nodes (tests/service/http/node.cc)."""
 
 import enum
 import math
@@ -14,7 +14,7 @@ from datetime import datetime, timedelta, timezone
 import quern
 from clients import Asyncio, Blocking
 
-sys.path.append(str(pathlib.Path(__file__).parent.parent / "http"))
+sys.path.append(str(pathlib.Path(__file__).parent.parent / "service/http"))
 from nodes import PATIENCE, NodeTest, processes  # noqa: E402
 
 

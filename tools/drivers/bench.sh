@@ -79,5 +79,5 @@ cmd_channels() {
   preset=release
   install_packages build
   build_targets quern_channel_storm
-  exec build/release/tests/channel/quern_channel_storm "${@:2}" 9>&-
+  exec build/release/tests/cluster/channel/quern_channel_storm "${@:2}" 9>&-
 }

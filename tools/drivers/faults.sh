@@ -5,14 +5,14 @@ source tools/drivers/versions.sh
 # The books of samples/shop, while its nodes, a datacenter and PostgreSQL are killed.
 shop_storm() {
   say "==> faults of the shop"
-  python3 -B tests/python/installed.py "build/$preset/tests/python/venv" tests/shop/shop_test.py "build/$preset/tools/quern" \
+  python3 -B tests/python/installed.py "build/$preset/tests/python/venv" tests/samples/shop/shop_test.py "build/$preset/tools/quern" \
     "build/$preset" DatacentersTest.test_storm 9>&-
 }
 
 # Transactions and 10,000 workflows under the same kills.
 transactions_storm() {
   say "==> faults of transactions and workflows"
-  python3 -B tests/python/installed.py "build/$preset/tests/python/venv" tests/transactions/kills_test.py "build/$preset/tools/quern" \
+  python3 -B tests/python/installed.py "build/$preset/tests/python/venv" tests/service/durable/transactions/kills_test.py "build/$preset/tools/quern" \
     "build/$preset" KillsTest.test_ten_thousand_workflows 9>&-
 }
 
@@ -26,7 +26,7 @@ cmd_faults() {
   install_packages test faults
   build_targets
   if [[ $* == shop || $* == transactions ]]; then
-    "$1_storm" || fail "faults of the $1" "a call has failed or the books do not balance; build/$preset/tests/shop has the log" "./dev faults $1"
+    "$1_storm" || fail "faults of the $1" "a call has failed or the books do not balance; build/$preset/tests/samples/shop has the log" "./dev faults $1"
     return
   fi
   if ((!$#)) || [[ $* == *f4bfc071* ]]; then [[ -v QUERN_OLD_BANK ]] || build_old_bank; fi

@@ -34,6 +34,6 @@ cmd_sim() {
   install_packages
   build_targets quern_simulation_run
   step "simulate the seeds $first to $((first + seeds - 1))" build/logs/sim.log progress \
-    "./dev sim 1 SEED, with the first seed that broke" "build/$preset/tests/simulation/quern_simulation_run" "$first" "$seeds"
+    "./dev sim 1 SEED, with the first seed that broke" "build/$preset/tests/cluster/simulation/quern_simulation_run" "$first" "$seeds"
   cmd_sim_service $(((seeds + 4) / 5)) "$first"  # such a seed takes five times as long
 }
