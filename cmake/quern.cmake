@@ -201,11 +201,10 @@ function(quern_cc_binary)
   endif()
 endfunction()
 
-# quern_cc_test(NAME n SRCS .. DEPS .. [LABELS ..] [TIMEOUT s] [ENVIRONMENT A=b] [SERIAL] [OPTIMISED] [OWN_OPTIONS]): a gtest binary,
+# quern_cc_test(NAME n SRCS .. DEPS .. [LABELS ..] [TIMEOUT s] [ENVIRONMENT A=b] [SERIAL] [OPTIMISED]): a gtest binary,
 # each case a ctest case. OPTIMISED: it simulates for longer than it compiles.
-# OWN_OPTIONS: the caller sets compiler options that do not go with the common precompiled headers.
 function(quern_cc_test)
-  cmake_parse_arguments(A "SERIAL;OPTIMISED;OWN_OPTIONS" "NAME;TIMEOUT;ENVIRONMENT" "SRCS;DEPS;LABELS" ${ARGN})
+  cmake_parse_arguments(A "SERIAL;OPTIMISED" "NAME;TIMEOUT;ENVIRONMENT" "SRCS;DEPS;LABELS" ${ARGN})
   if(NOT QUERN_BUILD_TESTS)
     return()
   endif()
@@ -224,7 +223,7 @@ function(quern_cc_test)
   if(A_OPTIMISED AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
     target_compile_options(${A_NAME} PRIVATE ${QUERN_O1})
     quern_share_headers(${A_NAME} runtime)
-  elseif(NOT A_OWN_OPTIONS)
+  else()
     target_compile_options(${A_NAME} PRIVATE -O0)
     quern_share_headers(${A_NAME} test)
   endif()

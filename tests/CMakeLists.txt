@@ -9,21 +9,32 @@ if(QUERN_MOLD AND QUERN_DEVELOPER)
                  "${CMAKE_CXX_LINK_EXECUTABLE}")
 endif()
 
-# The tree mirrors the modules; bench, compile_fail, examples and integration stand beside them.
-set(suites runtime/support runtime runtime/scheduler service/admin/telemetry examples samples bench compile_fail package tools/docs)
-if(TARGET quern_control_plane_nats)  # some tests of clusters need it, too
-  list(APPEND suites remoting tools cluster cluster/nats cluster/etcd cluster/membership datacenter cluster/simulation integration compat service/node service/admin
-       runtime/postgres service/http runtime/fetch service/http/keys service/durable/history service/node/releases runtime/record service/admin/metrics python samples/shop service/durable/transactions storm)
-endif()
-if(TARGET quern_control_plane_nats)
-  list(APPEND suites service/admin/dashboard deploy)
-endif()
-if(TARGET quern_gossip)
-  list(APPEND suites remoting/gossip cluster/channel service/durable tools/setup)
+# quern_test_unit(target name source..): adds sources to a unit of a program. Tests of one module share a program, because each link
+# and each unit costs seconds. So a type outside an anonymous namespace must be unique in its program; the test tidy.units checks that.
+function(quern_test_unit target name)
+  target_sources(${target} PRIVATE ${ARGN})
+  quern_unit(${target} ${name} ${ARGN})
+endfunction()
+
+# The tests on PostgreSQL share one result of initdb.
+set(postgres_template QUERN_POSTGRES_TEMPLATE="${CMAKE_CURRENT_BINARY_DIR}/postgres-data")
+
+set(has_all_parts ON)
+foreach(part CLUSTER TLS NATS ETCD SQLITE POSTGRES FETCH TOML ZSTD BROTLI GZIP TOOLS)
+  if(NOT QUERN_BUILD_${part})
+    message(STATUS "Quern: only the runtime is tested, because QUERN_BUILD_${part} is off")
+    set(has_all_parts OFF)
+  endif()
+endforeach()
+
+# The folders mirror the tree. Those of the last line test all modules together.
+set(suites runtime examples compile_fail package bench tools/docs)
+if(has_all_parts)
+  list(APPEND suites remoting remoting/gossip cluster cluster/channel cluster/simulation datacenter
+       service/durable service/http service/admin service/node tools tools/setup python deploy
+       integration compat storm samples samples/shop)
 endif()
 foreach(suite ${suites})
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${suite}/CMakeLists.txt)
-    add_subdirectory(${suite})
-  endif()
+  add_subdirectory(${suite})
 endforeach()
 add_subdirectory(${PROJECT_SOURCE_DIR}/tools/lint lint)

@@ -1,5 +1,5 @@
 // Reads any bytes as a record with its rows. A readable record must stay readable after it is written, and a
-// folded record must need no rows. quern_record_test runs this on damaged records, too.
+// folded record must need no rows. quern_providers_test runs this on damaged records, too.
 
 #ifndef QUERN_RUNTIME_FUZZ_RECORD_FUZZ_H_
 #define QUERN_RUNTIME_FUZZ_RECORD_FUZZ_H_

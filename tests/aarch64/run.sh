@@ -39,7 +39,7 @@ hash aarch64-linux-gnu-g++ qemu-aarch64 2> /dev/null ||
 cmake --preset aarch64
 [ "${1:-}" != --configure ] || exit 0
 
-cmake --build "$build" --parallel "$(nproc)" --target tests/runtime/all tests/runtime/scheduler/all
+cmake --build "$build" --parallel "$(nproc)" --target tests/runtime/all
 cannot_run=(
   GdbTest                                         # the machine's gdb cannot read an emulated process
   AWaitFailsWithAReasonIfThereIsNoFiber           # qemu ignores a limit on the address space
@@ -53,8 +53,4 @@ cannot_run=(
   WaitingThreadsCheckTheClockEveryMinute          # /proc shows the system calls of qemu
 )
 left_out=$(IFS='|'; echo "${cannot_run[*]}")
-status=0
-for suite in runtime runtime/scheduler; do
-  ctest --test-dir "$build/tests/$suite" --parallel "$(nproc)" --output-on-failure --exclude-regex "$left_out" "$@" || status=1
-done
-exit $status
+ctest --test-dir "$build/tests/runtime" --parallel "$(nproc)" --output-on-failure --exclude-regex "$left_out" "$@"

@@ -1,6 +1,5 @@
 # Tests of the benchmark driver with fake systems, and runs of each workload at a tiny size. A workload checks its own
 # result.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 foreach(part suite measuring against remote peers rows groups)
   add_test(NAME bench.${part} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py)
   set_tests_properties(bench.${part} PROPERTIES LABELS unit TIMEOUT 120)

@@ -3,7 +3,6 @@
 if(NOT QUERN_BUILD_TESTS OR NOT TARGET quern_runtime)
   return()
 endif()
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 set(lines_max 0)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)

@@ -3,7 +3,6 @@ if(NOT TARGET quern_tool OR NOT TARGET quern_sample_cluster_hello)
   return()
 endif()
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 add_test(NAME deploy.datacenters COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/datacenters_test.py $<TARGET_FILE:quern_tool>)
 set_tests_properties(deploy.datacenters PROPERTIES LABELS integration TIMEOUT 240)

@@ -3,7 +3,6 @@
 if(NOT TARGET quern_cluster OR NOT TARGET quern_control_plane_nats)
   return()
 endif()
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 quern_cc_binary(
   NAME quern_faults

@@ -10,28 +10,28 @@
 namespace quern {
 namespace {
 
-struct Who {};
+struct WhoIsIt {};
 struct Add {
   int amount = 0;
 };
 struct Total {};
 struct Seen {};
-struct WorkerApi : Protocol<std::string(Who), void(Add), int(Total)> {};
+struct AnyWorkerApi : Protocol<std::string(WhoIsIt), void(Add), int(Total)> {};
 struct AdderApi : Protocol<void(Add)> {};
 
-struct Worker : Actor<WorkerApi> {
-  std::string On(const Who&, Context& context) { return context.path(); }
+struct AnyWorker : Actor<AnyWorkerApi> {
+  std::string On(const WhoIsIt&, Context& context) { return context.path(); }
   void On(const Add& m) { total_ += m.amount; }
   int On(const Total&) { return total_; }
   int total_ = 0;
 };
 
 struct Spread : AnyActor {
-  explicit Spread(std::vector<Ref<WorkerApi>> to) : to_(std::move(to)) {}
+  explicit Spread(std::vector<Ref<AnyWorkerApi>> to) : to_(std::move(to)) {}
   void OnAny(const AnyMessage&, Context& context) {
     (void)context.Forward(to_[next_++ % to_.size()]);
   }
-  std::vector<Ref<WorkerApi>> to_;
+  std::vector<Ref<AnyWorkerApi>> to_;
   size_t next_ = 0;
 };
 
@@ -52,18 +52,18 @@ struct Spy : AnyActor {
 class AnyActorTest : public ::testing::Test {
  protected:
   System system_{SystemOptions{.name = "test", .workers = 1}};
-  Ref<WorkerApi> left_ = system_.Spawn<Worker>("left").value();
-  Ref<WorkerApi> right_ = system_.Spawn<Worker>("right").value();
-  std::vector<Ref<WorkerApi>> both_{left_, right_};
+  Ref<AnyWorkerApi> left_ = system_.Spawn<AnyWorker>("left").value();
+  Ref<AnyWorkerApi> right_ = system_.Spawn<AnyWorker>("right").value();
+  std::vector<Ref<AnyWorkerApi>> both_{left_, right_};
   std::vector<std::string> seen_;
 };
 
 TEST_F(AnyActorTest, ForwardsMessagesWithoutReadingThem) {
-  auto spread = As<WorkerApi>(system_.Spawn<Spread>("spread", both_).value());
+  auto spread = As<AnyWorkerApi>(system_.Spawn<Spread>("spread", both_).value());
 
-  EXPECT_EQ(spread.Ask(Who{}).value(), "/left");
-  EXPECT_EQ(spread.Ask(Who{}).value(), "/right");
-  EXPECT_EQ(spread.Ask(Who{}).value(), "/left");
+  EXPECT_EQ(spread.Ask(WhoIsIt{}).value(), "/left");
+  EXPECT_EQ(spread.Ask(WhoIsIt{}).value(), "/right");
+  EXPECT_EQ(spread.Ask(WhoIsIt{}).value(), "/left");
 }
 
 TEST_F(AnyActorTest, AnyProtocolCanBeUsedToReachIt) {
@@ -77,18 +77,18 @@ TEST_F(AnyActorTest, AnyProtocolCanBeUsedToReachIt) {
 
 TEST_F(AnyActorTest, SeesTheNameOfEachMessageAndReadsKnownTypes) {
   auto spread = system_.Spawn<Spread>("spread", both_).value();
-  auto spy = As<WorkerApi>(system_.Spawn<Spy>("spy", spread, &seen_).value());
+  auto spy = As<AnyWorkerApi>(system_.Spawn<Spy>("spy", spread, &seen_).value());
 
   spy.Tell(Add{3});
-  EXPECT_EQ(spy.Ask(Who{}).value(), "/right");
+  EXPECT_EQ(spy.Ask(WhoIsIt{}).value(), "/right");
 
-  EXPECT_EQ(seen_, (std::vector<std::string>{"Add 3", "Who?"}));
+  EXPECT_EQ(seen_, (std::vector<std::string>{"Add 3", "WhoIsIt?"}));
 }
 
 TEST_F(AnyActorTest, AnAskThatIsNotForwardedIsAborted) {
-  auto spy = As<WorkerApi>(system_.Spawn<Spy>("spy", Ref<AnyApi>(), &seen_).value());
+  auto spy = As<AnyWorkerApi>(system_.Spawn<Spy>("spy", Ref<AnyApi>(), &seen_).value());
 
-  EXPECT_TRUE(absl::IsAborted(spy.Ask(Who{}).status()));
+  EXPECT_TRUE(absl::IsAborted(spy.Ask(WhoIsIt{}).status()));
 }
 
 TEST_F(AnyActorTest, ForwardFailsIfTheTargetDoesNotAcceptTheMessage) {

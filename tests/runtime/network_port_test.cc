@@ -22,16 +22,16 @@
 
 namespace quern {
 
-struct Question {
+struct Inquiry {
   std::string text;
 };
 struct Odd {};
 
 template <>
-struct Codec<Question> {
-  static constexpr std::string_view kName = "test.Question";
-  static void Encode(const Question& m, std::string* out) { out->append(m.text); }
-  static Status Decode(std::string_view bytes, Question* m) {
+struct Codec<Inquiry> {
+  static constexpr std::string_view kName = "test.Inquiry";
+  static void Encode(const Inquiry& m, std::string* out) { out->append(m.text); }
+  static Status Decode(std::string_view bytes, Inquiry* m) {
     if (bytes == "garbage") return absl::InvalidArgumentError("garbage");
     m->text = bytes;
     return absl::OkStatus();
@@ -50,7 +50,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using namespace std::chrono_literals;
 
-struct OracleApi : Protocol<std::string(Question), void(Odd)> {
+struct OracleApi : Protocol<std::string(Inquiry), void(Odd)> {
   static constexpr std::string_view kKind = "oracle";
   using Arguments = std::string;
 };
@@ -63,7 +63,7 @@ std::atomic<Vigil*> vigil{nullptr};
 
 struct Oracle : Actor<OracleApi> {
   explicit Oracle(std::string greeting) : greeting_(std::move(greeting)) {}
-  std::string On(const Question& m, Context& context) {
+  std::string On(const Inquiry& m, Context& context) {
     if (Vigil* its = vigil.exchange(nullptr); its != nullptr) {
       its->begun.set_value();
       while (!context.stop_token().stop_requested()) (void)context.Sleep(1ms);
@@ -79,7 +79,7 @@ struct Consult {};
 struct ClientApi : Protocol<std::string(Consult)> {};
 struct Client : Actor<ClientApi> {
   explicit Client(Ref<OracleApi> oracle) : oracle_(std::move(oracle)) {}
-  StatusOr<std::string> On(const Consult&) { return oracle_.Ask(Question{"from far"}); }
+  StatusOr<std::string> On(const Consult&) { return oracle_.Ask(Inquiry{"from far"}); }
   Ref<OracleApi> oracle_;
 };
 
@@ -176,7 +176,7 @@ class NetworkPortTest : public ::testing::Test {
 TEST_F(NetworkPortTest, AnActorSpawnedByKindAnswersThroughItsProxy) {
   Ref<OracleApi> oracle = SpawnOracle();
 
-  EXPECT_EQ(oracle.Ask(Question{"traveller"}).value(), "hail, traveller");
+  EXPECT_EQ(oracle.Ask(Inquiry{"traveller"}).value(), "hail, traveller");
   EXPECT_EQ(oracle.Tell(Odd{}), TellResult::kAccepted);
   EXPECT_EQ(oracle.path(), "/delphi");
   EXPECT_EQ(loopback_.last_place, "far");
@@ -195,7 +195,7 @@ TEST_F(NetworkPortTest, RemoteErrorsReachTheCaller) {
   Ref<OracleApi> oracle = SpawnOracle();
 
   EXPECT_EQ(oracle.Ask(Odd{}).code(), absl::StatusCode::kFailedPrecondition);
-  EXPECT_EQ(oracle.Ask(Question{"garbage"}).status().code(), absl::StatusCode::kDataLoss);
+  EXPECT_EQ(oracle.Ask(Inquiry{"garbage"}).status().code(), absl::StatusCode::kDataLoss);
 }
 
 TEST_F(NetworkPortTest, SpawnErrorsReachTheCaller) {
@@ -211,7 +211,7 @@ TEST_F(NetworkPortTest, AnAskToAnUnknownPathFailsWithNotFound) {
   there_.Spawn<Oracle>("other", std::string()).value().Stop();
   there_.WaitUntilQuiet();
 
-  InboundMessage inbound = Inbound("oracle", "test.Question", "x");
+  InboundMessage inbound = Inbound("oracle", "test.Inquiry", "x");
   std::promise<EncodedReply> answered;
   inbound.on_reply = [&](EncodedReply reply) { answered.set_value(std::move(reply)); };
   auto message = there_.network_port().Decode(std::move(inbound));
@@ -226,7 +226,7 @@ TEST_F(NetworkPortTest, AnAskToAnActorOfAStoppedSystemFailsWithUnavailable) {
   Ref<OracleApi> oracle = SpawnOracle();
   there_.Stop();
 
-  EXPECT_EQ(oracle.Ask(Question{"traveller"}).status().code(), absl::StatusCode::kUnavailable);
+  EXPECT_EQ(oracle.Ask(Inquiry{"traveller"}).status().code(), absl::StatusCode::kUnavailable);
 }
 
 TEST_F(NetworkPortTest, DecodeAcceptsOnlyMessagesOfHostedKinds) {
@@ -237,7 +237,7 @@ TEST_F(NetworkPortTest, DecodeAcceptsOnlyMessagesOfHostedKinds) {
 }
 
 TEST_F(NetworkPortTest, ADecodedAskThatIsDroppedIsAborted) {
-  InboundMessage inbound = Inbound("oracle", "test.Question", "x");
+  InboundMessage inbound = Inbound("oracle", "test.Inquiry", "x");
   std::promise<EncodedReply> answered;
   inbound.on_reply = [&](EncodedReply reply) { answered.set_value(std::move(reply)); };
 
@@ -251,27 +251,27 @@ TEST_F(NetworkPortTest, ADecodedAskThatIsDroppedIsAborted) {
 TEST_F(NetworkPortTest, HeadersReachTheHandlerOnTheOtherNode) {
   const HeaderScope scope({{"from", " from afar"}});
 
-  EXPECT_EQ(SpawnOracle().Ask(Question{"traveller"}).value(), "hail, traveller from afar");
+  EXPECT_EQ(SpawnOracle().Ask(Inquiry{"traveller"}).value(), "hail, traveller from afar");
 }
 
 TEST_F(NetworkPortTest, ACancelledAskStopsItsHandlerOnTheOtherNode) {
   Ref<OracleApi> oracle = SpawnOracle();
   Vigil watched;
   vigil = &watched;
-  Pending<std::string> ask = oracle.AskAsync(Question{"for how long?"}, 1h);
+  Pending<std::string> ask = oracle.AskAsync(Inquiry{"for how long?"}, 1h);
   watched.begun.get_future().wait();
 
   ask.Cancel();
 
   EXPECT_EQ(ReasonOf(watched.ended.get_future().get()), Reason::kCancelled);
   EXPECT_TRUE(absl::IsCancelled(ask.Await().status()));
-  EXPECT_EQ(oracle.Ask(Question{"now"}).value(), "hail, now");
+  EXPECT_EQ(oracle.Ask(Inquiry{"now"}).value(), "hail, now");
   EXPECT_EQ(there_.late_replies(), 1u);
 }
 
 TEST_F(NetworkPortTest, AnAskThatWasGivenUpBeforeItIsHandledIsDropped) {
   SpawnOracle();
-  InboundMessage inbound = Inbound("oracle", "test.Question", "x");
+  InboundMessage inbound = Inbound("oracle", "test.Inquiry", "x");
   std::weak_ptr<RemoteAsker> asker;
   inbound.asker = &asker;
   std::atomic<bool> answered = false;
@@ -294,20 +294,20 @@ TEST_F(NetworkPortTest, AnOldEpochIsRefusedInMessagesAndReplies) {
   const SenderStamp older{GrainId("cart", "1"), Epoch{0, 0, 0, 7}, 1};
 
   loopback_.replier = newer;
-  EXPECT_TRUE(oracle.Ask(Question{"a"}).ok());
+  EXPECT_TRUE(oracle.Ask(Inquiry{"a"}).ok());
   loopback_.replier = older;
-  EXPECT_EQ(ReasonOf(oracle.Ask(Question{"b"}).status()), Reason::kStaleEpoch);
+  EXPECT_EQ(ReasonOf(oracle.Ask(Inquiry{"b"}).status()), Reason::kStaleEpoch);
   loopback_.replier.reset();
 
   loopback_.sender = newer;
-  EXPECT_TRUE(oracle.Ask(Question{"c"}).ok());
+  EXPECT_TRUE(oracle.Ask(Inquiry{"c"}).ok());
   loopback_.sender = older;
-  EXPECT_EQ(ReasonOf(oracle.Ask(Question{"d"}).status()), Reason::kStaleEpoch);
+  EXPECT_EQ(ReasonOf(oracle.Ask(Inquiry{"d"}).status()), Reason::kStaleEpoch);
 }
 
 TEST_F(NetworkPortTest, ACycleAcrossNodesIsDetected) {
   SpawnOracle();
-  InboundMessage inbound = Inbound("oracle", "test.Question", "x");
+  InboundMessage inbound = Inbound("oracle", "test.Inquiry", "x");
   inbound.call_chain = {"/delphi", "/elsewhere"};
   std::promise<EncodedReply> answered;
   inbound.on_reply = [&](EncodedReply reply) { answered.set_value(std::move(reply)); };

@@ -16,32 +16,32 @@ using namespace std::chrono_literals;
 
 struct Get {};
 struct Bump {};
-struct Tick {
+struct PrivateTick {
   int amount = 1;
 };
 struct Late {};
 struct CounterApi : Protocol<int(Get), void(Bump)> {};
 struct GetApi : Protocol<int(Get)> {};
 
-struct Counter : Actor<CounterApi, void(Tick), void(Late)> {
+struct Counter : Actor<CounterApi, void(PrivateTick), void(Late)> {
   int On(const Get&) { return total_; }
   void On(const Bump&) {
-    Self().Tell(Tick{100});
+    Self().Tell(PrivateTick{100});
     After(1ms, Late{});
   }
-  void On(const Tick& m) { total_ += m.amount; }
+  void On(const PrivateTick& m) { total_ += m.amount; }
   void On(const Late&) { total_ += 1000; }
 
   Ref<CounterApi> PublicRef() const { return Self(); }
 
-  TimerId tick_ = Every(1s, Tick{});
+  TimerId tick_ = Every(1s, PrivateTick{});
   int total_ = 0;
 };
 
 using SpawnedRef = std::remove_cvref_t<decltype(*std::declval<System&>().Spawn<Counter>(""))>;
 static_assert(std::same_as<SpawnedRef, Ref<CounterApi>>);
-static_assert(!Accepts<CounterApi, Tick>);
-static_assert(Accepts<Counter::Handled, Tick> && Accepts<Counter::Handled, Get>);
+static_assert(!Accepts<CounterApi, PrivateTick>);
+static_assert(Accepts<Counter::Handled, PrivateTick> && Accepts<Counter::Handled, Get>);
 static_assert(std::convertible_to<Ref<Counter::Handled>, Ref<CounterApi>>);
 static_assert(std::convertible_to<Ref<Counter::Handled>, Ref<GetApi>>);
 static_assert(!std::convertible_to<Ref<CounterApi>, Ref<Counter::Handled>>);

@@ -22,11 +22,11 @@ struct Work {
   int64_t permits = 1;
 };
 struct Done {};
-struct CallerApi : Protocol<void(Work), int(Done)> {};
+struct LimitedCallerApi : Protocol<void(Work), int(Done)> {};
 
 // Acquires permits in its handler, and counts how often it succeeded.
-struct Caller : Actor<CallerApi> {
-  explicit Caller(RateLimiter* limiter) : limiter_(limiter) {}
+struct LimitedCaller : Actor<LimitedCallerApi> {
+  explicit LimitedCaller(RateLimiter* limiter) : limiter_(limiter) {}
   Status On(const Work& m) {
     Status let = limiter_->Acquire(m.patience, m.permits);
     if (let.ok()) ++done_;
@@ -39,7 +39,7 @@ struct Caller : Actor<CallerApi> {
 };
 
 // Appends its name to a text when it gets a permit.
-struct Signer : Actor<CallerApi> {
+struct Signer : Actor<LimitedCallerApi> {
   Signer(RateLimiter* limiter, std::string* served, char name)
       : limiter_(limiter), served_(served), name_(name) {}
   void On(const Work& m) {
@@ -107,8 +107,8 @@ TEST_F(RateLimiterTest, TryAcquireTakesAllRequestedPermitsOrNone) {
 
 TEST_F(RateLimiterTest, AcquireWaitsInOrderWithoutBlockingTheWorker) {
   auto limiter = Make({.permits = 1, .per = seconds(1), .burst = 1});
-  auto a = system_.Spawn<Caller>("a", limiter.get()).value();
-  auto b = system_.Spawn<Caller>("b", limiter.get()).value();
+  auto a = system_.Spawn<LimitedCaller>("a", limiter.get()).value();
+  auto b = system_.Spawn<LimitedCaller>("b", limiter.get()).value();
   ASSERT_TRUE(limiter->TryAcquire());
 
   a.Tell(Work{seconds(10)});
@@ -125,7 +125,7 @@ TEST_F(RateLimiterTest, AcquireWaitsInOrderWithoutBlockingTheWorker) {
 
 TEST_F(RateLimiterTest, AcquireFailsAtOnceIfThePermitWouldComeTooLate) {
   auto limiter = Make({.permits = 1, .per = seconds(1), .burst = 1});
-  auto caller = system_.Spawn<Caller>("caller", limiter.get()).value();
+  auto caller = system_.Spawn<LimitedCaller>("caller", limiter.get()).value();
   ASSERT_TRUE(limiter->TryAcquire());
 
   const Status late = caller.Ask(Work{milliseconds(999)});
@@ -137,7 +137,7 @@ TEST_F(RateLimiterTest, AcquireFailsAtOnceIfThePermitWouldComeTooLate) {
 
 TEST_F(RateLimiterTest, TheDeadlineOfTheAskLimitsTheWait) {
   auto limiter = Make({.permits = 1, .per = seconds(10), .burst = 1});
-  auto caller = system_.Spawn<Caller>("caller", limiter.get()).value();
+  auto caller = system_.Spawn<LimitedCaller>("caller", limiter.get()).value();
   ASSERT_TRUE(limiter->TryAcquire());
 
   EXPECT_EQ(caller.Ask(Work{seconds(60)}, seconds(5)).code(), absl::StatusCode::kResourceExhausted);
@@ -145,7 +145,7 @@ TEST_F(RateLimiterTest, TheDeadlineOfTheAskLimitsTheWait) {
 
 TEST_F(RateLimiterTest, AStopCancelsTheWaitAndReturnsThePermits) {
   auto limiter = Make({.permits = 2, .per = seconds(1), .burst = 2});
-  auto caller = system_.Spawn<Caller>("caller", limiter.get()).value();
+  auto caller = system_.Spawn<LimitedCaller>("caller", limiter.get()).value();
   ASSERT_TRUE(limiter->TryAcquire(2));
   caller.Tell(Work{seconds(10), 2});
   Advance(milliseconds(500));
@@ -166,8 +166,8 @@ TEST_F(RateLimiterTest, CallersBehindStoppedOnesMoveUpAndKeepRateAndOrder) {
     system_.WaitUntilQuiet();
     return caller;
   };
-  const Ref<CallerApi> callers[] = {line_up('a'), line_up('b'), line_up('c'), line_up('d'),
-                                    line_up('e')};
+  const Ref<LimitedCallerApi> callers[] = {line_up('a'), line_up('b'), line_up('c'), line_up('d'),
+                                           line_up('e')};
 
   for (const int stopped : {0, 2, 4}) callers[stopped].Stop();
   system_.WaitUntilQuiet();

@@ -4,10 +4,9 @@ if(NOT TARGET quern_tool)
 endif()
 quern_cc_test(
   NAME quern_tools_test
-  SRCS certificate_folder_test.cc endpoint_test.cc key_file_test.cc output_test.cc
-  DEPS quern::tools quern::tools_commands)
+  SRCS certificate_folder_test.cc dev_parts_test.cc endpoint_test.cc key_file_test.cc output_test.cc
+  DEPS quern::tools quern::tools_commands quern::tools_dev quern::remoting_testing)
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME tools.program COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/program_test.py
                                     $<TARGET_FILE:quern_tool>)
 set_tests_properties(tools.program PROPERTIES LABELS unit TIMEOUT 120)
@@ -83,7 +82,6 @@ if($CACHE{QUERN_INSTALL} AND NOT QUERN_SANITIZE)
 endif()
 
 # quern dev
-quern_cc_test(NAME quern_dev_test SRCS dev_parts_test.cc DEPS quern::tools_dev quern::remoting_testing)
 set(flights "$<$<TARGET_EXISTS:quern_sample_flights>:${PROJECT_BINARY_DIR}/samples/flights/flights>")
 foreach(suite Network Steering Start End Flights)
   string(TOLOWER ${suite} name)

@@ -43,11 +43,11 @@ cmd_faults() {
     python3 -B tests/integration/main.py --program "build/$preset/tests/integration/quern_faults" --jobs $((3 * $(nproc))) "$@" 9>&- ||
       broken+=" $server"
     if ((!$#)); then (run_ctest -L integration -E '^faults\.') || broken+=" $server"; fi
-    if ((!$#)); then "build/$preset/tests/cluster/nats/quern_three_servers_test" --gtest_brief=1 9>&- || broken+=" $server"; fi
+    if ((!$#)); then "build/$preset/tests/cluster/quern_three_servers_test" --gtest_brief=1 9>&- || broken+=" $server"; fi
   done
   if ((!$#)); then
     say "==> faults with $(etcd --version | sed -n 1p)"
-    "build/$preset/tests/cluster/etcd/quern_etcd_test" --gtest_also_run_disabled_tests --gtest_filter='*.DISABLED_*' 9>&- ||
+    "build/$preset/tests/cluster/quern_etcd_test" --gtest_also_run_disabled_tests --gtest_filter='*.DISABLED_*' 9>&- ||
       broken+=" etcd"
     shop_storm || broken+=" the shop"
     transactions_storm || broken+=" the transactions"

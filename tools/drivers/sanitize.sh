@@ -1,9 +1,8 @@
 # ./dev sanitize: runs test programs under sanitizers.
 
-# Test programs that ./dev sanitize runs when none is named, as in CI: grains with their records, the codec, JSON, and both
+# Test programs that ./dev sanitize runs when none is named, as in CI: grains with their records, the codec, JSON, schedules, and both
 # SQL stores. All code of Quern that they link is instrumented.
-readonly kSanitized=(quern_runtime_grain_test quern_runtime_grains_test quern_record_test quern_runtime_codec_test quern_http_test
-  quern_runtime_row_store_test quern_postgres_test quern_history_test)
+readonly kSanitized=(quern_grain_test quern_providers_test quern_http_test quern_schedule_test quern_durable_stores_test)
 
 # run_ctest_for_races ARGS..: a race shows only in the exit code of its process, and many tests kill their nodes. So all processes report
 # into one folder. Crashes, which some tests cause on purpose, are marked ERROR there and left to the tests.

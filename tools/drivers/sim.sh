@@ -9,7 +9,7 @@ cmd_sim_datacenters() {
   step "simulate datacenters with the seeds $first to $((first + seeds - 1))" build/logs/sim-datacenters.log progress \
     "QUERN_SIM_LOG=1 ./dev sim datacenters 1 SEED, with the first seed that broke" \
     env QUERN_SIM_FIRST="$first" QUERN_SIM_SEEDS="$seeds" \
-    "build/$preset/tests/datacenter/simulation/quern_datacenter_simulation_test" '--gtest_filter=DatacenterStormTest.*'
+    "build/$preset/tests/datacenter/quern_datacenter_simulation_test" '--gtest_filter=DatacenterStormTest.*'
 }
 
 cmd_sim_service() {

@@ -4,6 +4,8 @@
 Two sources of a unit must not define the same local name. The compiler refuses most such pairs, but it takes two functions for
 overloads, and a call may then reach that of the other source.
 
+Two files of a test program must not define the same type. The linker would silently take the inline functions of one for both.
+
 Exit code 0: clean, 1: findings.
 """
 
@@ -12,11 +14,13 @@ import json
 import pathlib
 import re
 import sys
+from collections.abc import Callable
 
 from analyse import ROOT, local_names
 
 ALIAS = re.compile(r"^using .*", re.MULTILINE)  # may be repeated; the compiler refuses two that differ
 NAMESPACE = re.compile(r"^namespace ([\w:]+) \{$|^\}  // namespace ([\w:]+)$|^namespace \{$.*?^\}  // namespace$", re.MULTILINE | re.DOTALL)
+TYPE = r"^(?:struct|class|enum class|enum) (\w+)(?: final)?(?: \{| :|$)"
 
 
 def qualified_local_names(text: str) -> set[str]:
@@ -33,11 +37,36 @@ def qualified_local_names(text: str) -> set[str]:
     return found
 
 
-def clashes(sources: dict[str, str]) -> dict[str, list[str]]:
-    """Returns, for {path: text}, each local name that several sources define, with their paths."""
+def shared_types(text: str) -> set[str]:
+    """Returns the types that a file defines outside anonymous namespaces, each with the namespaces around it."""
+    found: set[str] = set()
+    around: list[str] = []
+    for match in re.finditer(f"{NAMESPACE.pattern}|{TYPE}", text, NAMESPACE.flags):
+        if match[1]:
+            around.append(match[1])
+        elif match[2]:
+            del around[-1:]
+        elif match[3]:
+            found.add("::".join([*around, match[3]]))
+    return found
+
+
+def with_headers(paths: set[pathlib.Path]) -> dict[str, str]:
+    """Returns {path: text} for the files, and for the headers that they include by a relative path."""
+    texts: dict[str, str] = {}
+    while paths:
+        path = paths.pop()
+        if path.is_file() and (name := str(path.relative_to(ROOT))) not in texts:
+            texts[name] = path.read_text()
+            paths |= {(path.parent / header).resolve() for header in re.findall(r'^#include "(.*)"', texts[name], re.MULTILINE)}
+    return texts
+
+
+def clashes(sources: dict[str, str], names_of: Callable[[str], set[str]] = qualified_local_names) -> dict[str, list[str]]:
+    """Returns, for {path: text}, each name that several sources define, with their paths."""
     homes = collections.defaultdict(list)
     for path, text in sources.items():
-        for name in qualified_local_names(text):
+        for name in names_of(text):
             homes[name].append(path)
     return {name: paths for name, paths in sorted(homes.items()) if len(paths) > 1}
 
@@ -45,12 +74,17 @@ def clashes(sources: dict[str, str]) -> dict[str, list[str]]:
 def main(build: pathlib.Path) -> int:
     files = [pathlib.Path(entry["file"]) for entry in json.loads((build / "compile_commands.json").read_text())]
     units = [path for path in files if path.parent.name == "units"]
-    findings = 0
+    found: list[tuple[str, list[str]]] = []
+    programs = collections.defaultdict(set)
     for unit in units:
-        sources = {path: (ROOT / path).read_text() for path in re.findall(r'"(.*)"', unit.read_text())}
-        for name, paths in clashes(sources).items():
-            print(f"{name} is defined in {' and '.join(paths)}; share it or rename it")
-            findings += 1
+        paths = re.findall(r'"(.*)"', unit.read_text())
+        found += clashes({path: (ROOT / path).read_text() for path in paths}).items()
+        programs[unit.name.partition(".")[0]].update(ROOT / path for path in paths if path.startswith("tests/"))
+    for sources in programs.values():
+        found += clashes(with_headers(sources), shared_types).items()
+    for name, paths in found:
+        print(f"{name} is defined in {' and '.join(paths)}; share it or rename it")
+    findings = len(found)
     print(f"{len(units)} units, {findings} findings")
     return 1 if findings or not units else 0
 

@@ -26,6 +26,11 @@ class ClashesTest(unittest.TestCase):
         text = 'using Id = int;\nvoid X::Run() {\n}\nconstexpr char kX[] = R"(\nUsage: quern\n)";'
         self.assertEqual(units.clashes({"a.cc": source("quern", text), "b.cc": source("quern", text.replace("X", "Y"))}), {})
 
+    def test_two_files_of_a_program_must_not_define_one_type(self):
+        shared = "namespace bank {\nstruct Pay {};\nstruct Later;\n}  // namespace bank\n"
+        sources = {"a.cc": shared, "b.cc": shared, "c.cc": source("bank", "struct Pay {};")}
+        self.assertEqual(units.clashes(sources, units.shared_types), {"bank::Pay": ["a.cc", "b.cc"]})
+
 
 class AloneTest(unittest.TestCase):
     def check(self, text):

@@ -168,9 +168,7 @@ INSTANTIATE_TEST_SUITE_P(
     ::testing::Values(Shape{.name = "OneLane"},
                       Shape{.name = "FourLanes", .wire = {.user_lanes = 4, .io_threads = 2}},
                       Shape{.name = "WithoutBatching", .wire = {.batching = false}},
-#ifdef QUERN_LANES_TEST_TLS
                       Shape{.name = "Tls", .tls = true, .wire = {.user_lanes = 2}},
-#endif
                       Shape{.name = "ToAWebSocket", .websocket_node = 1},
                       Shape{.name = "FromAWebSocket", .websocket_node = 0}),
     ::testing::PrintToStringParamName());

@@ -2,14 +2,7 @@
 if(NOT (TARGET quern_compat_shop AND TARGET quern_local_postgres))
   return()
 endif()
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
-
-quern_compat_test(
-  NAME quern_compat_0d90d340_test
-  SRCS snapshots.cc
-  DEPS quern::admin quern::channel_actors quern::runtime_testing)
-target_compile_definitions(quern_compat_0d90d340_test PRIVATE QUERN_COMPAT_SNAPSHOTS="${here}/data/snapshots")
 
 add_executable(quern_compat_bank bank/main.cc)
 target_link_libraries(quern_compat_bank PRIVATE quern_options quern::node quern::sqlite_state_store)

@@ -2,7 +2,6 @@
 if(NOT TARGET quern_compat_depot)
   return()
 endif()
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 add_executable(quern_compat_kiosk kiosk.cc)
 target_link_libraries(quern_compat_kiosk PRIVATE quern_options quern::node)

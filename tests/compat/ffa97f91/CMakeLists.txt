@@ -2,7 +2,6 @@
 if(NOT (QUERN_BUILD_ETCD AND QUERN_BUILD_SQLITE AND QUERN_BUILD_TOML AND TARGET quern_tool))
   return()
 endif()
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 add_executable(quern_compat_shop shop/main.cc shop/records.cc shop/serve.cc)
 target_link_libraries(quern_compat_shop PRIVATE quern_options quern::quern protobuf::libprotobuf)

@@ -2,7 +2,6 @@
 if(NOT TARGET quern_sample_shop OR NOT TARGET quern_tool)
   return()
 endif()
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 function(shop_test name case)
   add_test(NAME shop.${name}
            COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tests/python/installed.py ${PROJECT_BINARY_DIR}/tests/python/venv

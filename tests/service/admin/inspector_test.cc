@@ -28,7 +28,7 @@ constexpr Duration kPatience = 30s;
 struct Nap {
   Duration length;
 };
-struct Work {
+struct Toil {
   Duration length;  // by which it moves the clock
 };
 struct Hold {
@@ -36,13 +36,13 @@ struct Hold {
   absl::Notification* released;
 };
 struct Relay {};
-using TesterApi = Protocol<bool(Nap), int(Work), void(Hold)>;
+using TesterApi = Protocol<bool(Nap), int(Toil), void(Hold)>;
 
 struct Tester : Actor<TesterApi> {
   explicit Tester(testing::FakeClock* clock = nullptr) : clock_(clock) {}
 
   bool On(const Nap& m, Context& context) { return context.Sleep(m.length).ok(); }
-  int On(const Work& m) {
+  int On(const Toil& m) {
     if (m.length > 0s) clock_->AdvanceBy(m.length);
     return 0;
   }
@@ -124,8 +124,8 @@ TEST_F(InspectorTest, HotSpotsCountRareSlowTurnsAmongManyFastOnes) {
   system.WaitUntilQuiet();
 
   for (int i = 0; i < 20'000; ++i) {
-    ASSERT_TRUE(tester_.Ask(Work{0s}, 1h).ok());
-    ASSERT_TRUE(i % 4'000 != 0 || slow.Ask(Work{100ms}, 1h).ok());
+    ASSERT_TRUE(tester_.Ask(Toil{0s}, 1h).ok());
+    ASSERT_TRUE(i % 4'000 != 0 || slow.Ask(Toil{100ms}, 1h).ok());
   }
   system.WaitUntilQuiet();
   clock_.AdvanceBy(500ms);

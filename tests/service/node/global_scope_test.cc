@@ -20,7 +20,7 @@ namespace {
 using namespace std::chrono_literals;
 using testing::IsOk, testing::StatusIs;
 
-constexpr Duration kPatience = 30s;
+constexpr Duration kScopePatience = 30s;
 
 class GlobalScopeTest : public ::testing::Test {
  protected:
@@ -50,13 +50,13 @@ TEST_F(GlobalScopeTest, SubscribersOfAnotherDatacenterGetEachMessageInOrderThrou
   Start({"eu-1", "eu-2", "us-1", "us-2", "us-3"});
   const std::vector subscribers{Listen("us-1"), Listen("us-2"), Listen("us-3")};
   Topics& topics = system("eu-2").topics();
-  ASSERT_THAT(topics.WaitForSubscribers<int64_t>("count.up", 3, kPatience), IsOk());
+  ASSERT_THAT(topics.WaitForSubscribers<int64_t>("count.up", 3, kScopePatience), IsOk());
 
   for (int64_t i = 0; i < 5'000; ++i) ASSERT_EQ(topics.Publish("count.up", i).value().members, 1);
 
   for (const Subscriber<int64_t>& subscriber : subscribers) {
     for (int64_t i = 0; i < 5'000; ++i) {
-      const auto message = subscriber.Receive(kPatience);
+      const auto message = subscriber.Receive(kScopePatience);
       ASSERT_THAT(message, IsOk());
       ASSERT_EQ(message->value, i);
       ASSERT_EQ(message->node, "eu/eu-2");
@@ -75,7 +75,7 @@ TEST_F(GlobalScopeTest, MessagesFlowAgainAfterEachBridgeHasStopped) {
   // Publishes until a message arrives that was sent during this call.
   const auto flows = [&] {
     const int64_t before = sent;
-    for (const Time end = SystemClock().Now() + kPatience;
+    for (const Time end = SystemClock().Now() + kScopePatience;
          last <= before && SystemClock().Now() < end;) {
       EXPECT_THAT(system("eu-3").topics().Publish("count.up", ++sent), IsOk());
       const auto message = subscriber.Receive(50ms);
@@ -97,9 +97,9 @@ TEST_F(GlobalScopeTest, AnElectionPassesToAnotherDatacenterWhenTheLeadersNodeSto
   Start({"eu-1", "us-1"});
   const Election eu(system("eu-1"), "compactor", LockScope::kGlobal);
   const Election us(system("us-1"), "compactor", LockScope::kGlobal);
-  LockGuard term = eu.Campaign({.timeout = kPatience}).value();
+  LockGuard term = eu.Campaign({.timeout = kScopePatience}).value();
   EXPECT_THAT(us.Campaign({.timeout = 0s}), StatusIs(absl::StatusCode::kAborted));
-  EXPECT_EQ(us.HealthyLeader(kPatience).value().datacenter, "eu");
+  EXPECT_EQ(us.HealthyLeader(kScopePatience).value().datacenter, "eu");
 
   nodes_.erase("eu-1");
 

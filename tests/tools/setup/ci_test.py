@@ -38,7 +38,7 @@ class CiTest(unittest.TestCase):
     def test_a_changed_header_of_any_module_chooses_the_fixed_set(self) -> None:
         self.shell("echo >>a/src/a.h")
 
-        self.assertEqual([step for step in self.steps() if step.startswith("sanitize")], ["sanitize", "sanitize quern_schedule_test"])
+        self.assertEqual([step for step in self.steps() if step.startswith("sanitize")], ["sanitize"])
 
     def test_a_change_of_the_runtime_also_chooses_the_thread_sanitizer(self) -> None:
         self.shell("mkdir -p runtime/src; echo >runtime/src/b.h; git add runtime")

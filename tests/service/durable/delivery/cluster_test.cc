@@ -22,13 +22,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../../../cluster/nats_test_server.h"
 #include "quern/cluster_node.h"
 #include "quern/delivery.h"
 #include "quern/quern.h"
 #include "quern/testing/status_matchers.h"
-#ifdef QUERN_TEST_WITH_NATS
-#include "../../../cluster/nats_test_server.h"
-#endif
 
 namespace quern::delivery_test {
 
@@ -315,8 +313,6 @@ TEST_F(DeliveryClusterTest, ThreadsShareAProducerAndAPoolWithLittleRoom) {
   ExpectDone(kThreads * kEach);
 }
 
-#ifdef QUERN_TEST_WITH_NATS
-
 // The second process. It stores messages that it cannot deliver, takes a job, and waits to be killed.
 int RunVictim(const std::string& url) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -377,16 +373,12 @@ TEST_F(DeliveryClusterTest, AKilledProcessLosesNeitherItsJobNorItsDurableMessage
   EXPECT_EQ(log.Ask(Read{}, kPatience).value(), UpTo(51));
 }
 
-#endif
-
 }  // namespace quern::delivery_test
 
 int main(int argc, char** argv) {
-#ifdef QUERN_TEST_WITH_NATS
   if (argc == 3 && argv[1] == std::string_view("--victim")) {
     return quern::delivery_test::RunVictim(argv[2]);
   }
-#endif
   ::testing::InitGoogleTest(&argc, argv);
   return RUN_ALL_TESTS();
 }

@@ -192,7 +192,6 @@ TEST_F(ConfigTest, ALabelNeedsAKeyAndAValue) {
   EXPECT_THAT(Check("labels = ['gpu']"), HasSubstr("\"gpu\" is not of the form key=value"));
 }
 
-#ifdef QUERN_TEST_WITH_NATS
 TEST_F(ConfigTest, TheListOfMembersIsChecked) {
   EXPECT_EQ(Check("control_plane = 'members://a,b,c'"), "");
   EXPECT_THAT(Check("control_plane = 'members://a,b'"),
@@ -200,7 +199,6 @@ TEST_F(ConfigTest, TheListOfMembersIsChecked) {
   EXPECT_THAT(Check("control_plane = 'members://a=h:7100,b=h:7101,c=h:7102'"),
               HasSubstr("overlap"));
 }
-#endif
 
 TEST_F(ConfigTest, AFileThatCannotBeReadIsAnError) {
   EXPECT_EQ(CheckConfigFile("none.toml"),

@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 using ::testing::AllOf, ::testing::Ge, ::testing::Le;
 
 constexpr LockScope kGlobal = LockScope::kGlobal;
-constexpr int kNodes = 6;
+constexpr int kGlobalNodes = 6;
 constexpr int kEu = 0, kUs = 2, kAsia = 4;  // the first of their two nodes
 
 class GlobalLockTest : public LockWorld {
@@ -331,13 +331,13 @@ class GlobalLockStormTest : public GlobalLockTest {
 
   // Every other fault hits the holder of the lock that is never released.
   int Victim(Random& random) {
-    const int any = static_cast<int>(random.Below(2 * kNodes));
+    const int any = static_cast<int>(random.Below(2 * kGlobalNodes));
     for (const History::Grant& grant : history_->keys[4].inside) {
-      for (int node = 0; node < kNodes && any >= kNodes; ++node) {
+      for (int node = 0; node < kGlobalNodes && any >= kGlobalNodes; ++node) {
         if (grant.crashed == crashed_[node].get() && grant.guard->held()) return node;
       }
     }
-    return any % kNodes;
+    return any % kGlobalNodes;
   }
 
   void Harm(Random& random) {
@@ -361,7 +361,7 @@ class GlobalLockStormTest : public GlobalLockTest {
       case 5:
         return cluster().CutFromGlobalStore(datacenter);
       case 6:
-        return cluster().CutBetween(datacenter, cluster().DatacenterOf((node + 2) % kNodes));
+        return cluster().CutBetween(datacenter, cluster().DatacenterOf((node + 2) % kGlobalNodes));
       case 7:  // its cluster evicts it while it still renews its session
         cluster().Partition({node});
         return cluster().store(datacenter).CutOff(name, true);
@@ -376,7 +376,7 @@ class GlobalLockStormTest : public GlobalLockTest {
 
   void Mend(Random& random) {
     cluster().Heal();
-    for (int node = 0; node < kNodes; ++node) {
+    for (int node = 0; node < kGlobalNodes; ++node) {
       const std::string name = TestCluster::NameOf(node);
       cluster().store(cluster().DatacenterOf(node)).CutOff(name, false);
       cluster().global_store().Stall(name, false);
@@ -389,7 +389,7 @@ class GlobalLockStormTest : public GlobalLockTest {
   }
 
   void SetAnswersDropped(double share) {
-    for (int node = 0; node < kNodes; ++node) {
+    for (int node = 0; node < kGlobalNodes; ++node) {
       cluster().global_store().SetFaultShares(TestCluster::NameOf(node),
                                               {.unsent = share / 5,
                                                .applied_unanswered = share,
@@ -403,7 +403,7 @@ class GlobalLockStormTest : public GlobalLockTest {
     history_ = std::make_shared<History>();
     const std::unique_ptr<Random> random = SeededRandom(seed);
     SetAnswersDropped(seed % 2 == 0 ? 0.1 : 0);
-    for (int node = 0; node < kNodes; ++node) StartClients(node, *random);
+    for (int node = 0; node < kGlobalNodes; ++node) StartClients(node, *random);
     for (int round = 0; round < 4; ++round) {
       cluster().RunFor((2'000 + random->Below(8'000)) * 1ms);
       for (uint64_t faults = 1 + random->Below(2); faults > 0; --faults) Harm(*random);
