@@ -56,7 +56,7 @@ quern_cc_library(
     src/control_plane/lost_values.cc
     src/control_plane/members_file.cc
     src/control_plane/node_guards.cc
-    src/control_plane/replace_file.cc
+    src/control_plane/note_file.cc
     src/control_plane/server_source.cc
     src/control_plane/source_options.cc
     src/control_plane/stream_guard.cc

@@ -1,17 +1,12 @@
 #include "control_plane/census_file.h"
 
 #include <charconv>
-#include <filesystem>
-#include <system_error>
 #include <utility>
 #include <vector>
 
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_split.h>
-
-#include "control_plane/replace_file.h"
-#include "options/text_file.h"
 
 namespace quern::internal {
 namespace {
@@ -50,52 +45,24 @@ std::optional<uint64_t> ParseCensusId(std::string_view text) {
 }
 
 StatusOr<std::unique_ptr<CensusFile>> CensusFile::Open(std::string path, Logger& logger) {
-  std::optional<KnownCensus> found = KnownCensus();
-  if (std::error_code ignored; std::filesystem::exists(path, ignored)) {
-    const StatusOr<std::string> text = ReadSmallFile(path);
-    if (!text.ok()) return text.status();
-    found = ParseCensusLine(*text);
-  }
+  const StatusOr<std::optional<std::string>> text = ReadNote(path);
+  if (!text.ok()) return text.status();
+  const std::optional<KnownCensus> found = *text ? ParseCensusLine(**text) : KnownCensus();
   if (!found) {
     return absl::DataLossError(path +
                                " is corrupt, so this node cannot recognise its store: check that "
                                "the control plane is the right one, and remove the file");
   }
-  auto thread = remoting::AsioIo::Start({.name = "quern-census", .spin = Duration::zero()});
-  if (!thread.ok()) return thread.status();
-  return std::unique_ptr<CensusFile>(
-      new CensusFile(std::move(path), *found, logger, *std::move(thread)));
-}
-
-CensusFile::CensusFile(std::string path, KnownCensus found, Logger& logger,
-                       std::unique_ptr<remoting::AsioIo> thread)
-    : path_(std::move(path)), found_(found), logger_(logger), thread_(std::move(thread)) {}
-
-CensusFile::~CensusFile() {
-  thread_->Run([this] { WritePending(); });
-  thread_->Stop();
+  auto writer =
+      NoteWriter::Start({std::move(path), CensusLine(*found), "an emptied store", logger});
+  if (!writer.ok()) return writer.status();
+  return std::unique_ptr<CensusFile>(new CensusFile(*found, *std::move(writer)));
 }
 
 void CensusFile::Keep(const KnownCensus& census) {
-  thread_->Post([this, census] {
-    const KnownCensus before = std::exchange(pending_, census);
-    if (census.id != before.id || census.round != before.round) return WritePending();
-    if (std::exchange(is_scheduled_, true)) return;
-    thread_->PostAfter(kCensusWriteDelay, [this] {
-      is_scheduled_ = false;
-      WritePending();
-    });
-  });
-}
-
-void CensusFile::WritePending() {
-  if (pending_ == written_) return;
-  const std::error_code error = ReplaceFile(path_, CensusLine(pending_));
-  if (!error) written_ = pending_;
-  if (std::exchange(has_warned_, bool(error)) || !error) return;
-  logger_.Log(LogLevel::kWarn,
-              "cannot write to the data folder, so a restart may not notice an emptied store",
-              {{"path", path_}, {"why", error.message()}});
+  const bool has_id = id_.exchange(census.id) == census.id;
+  const bool has_round = round_.exchange(census.round) == census.round;
+  writer_->Keep(CensusLine(census), has_id && has_round ? kCensusWriteDelay : Duration::zero());
 }
 
 }  // namespace quern::internal

@@ -6,14 +6,16 @@
 #ifndef QUERN_NODE_SRC_CONTROL_PLANE_CENSUS_FILE_H_
 #define QUERN_NODE_SRC_CONTROL_PLANE_CENSUS_FILE_H_
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
+#include "control_plane/note_file.h"
 #include "quern/cluster/store_guard.h"
-#include "quern/remoting/asio_io.h"
 #include "quern/runtime/logger.h"
 #include "quern/runtime/status.h"
 
@@ -29,11 +31,6 @@ class CensusFile {
   //   PERMISSION_DENIED  It may not be read.
   static StatusOr<std::unique_ptr<CensusFile>> Open(std::string path, Logger& logger);
 
-  // Writes what is pending. Blocks the thread.
-  ~CensusFile();
-  CensusFile(const CensusFile&) = delete;
-  CensusFile& operator=(const CensusFile&) = delete;
-
   // Returns what Open() has read.
   const cluster::KnownCensus& found() const { return found_; }
 
@@ -42,22 +39,13 @@ class CensusFile {
   void Keep(const cluster::KnownCensus& census);
 
  private:
-  CensusFile(std::string path, cluster::KnownCensus found, Logger& logger,
-             std::unique_ptr<remoting::AsioIo> thread);
+  CensusFile(cluster::KnownCensus found, std::unique_ptr<NoteWriter> writer)
+      : found_(found), writer_(std::move(writer)) {}
 
-  void WritePending();
-
-  const std::string path_;
   const cluster::KnownCensus found_;
-  Logger& logger_;
-
-  // Used by the thread only.
-  cluster::KnownCensus written_ = found_;
-  cluster::KnownCensus pending_ = found_;
-  bool is_scheduled_ = false;
-  bool has_warned_ = false;
-
-  const std::unique_ptr<remoting::AsioIo> thread_;  // last: it uses all members above
+  std::atomic<uint64_t> id_ = found_.id;  // of the last census
+  std::atomic<uint64_t> round_ = found_.round;
+  const std::unique_ptr<NoteWriter> writer_;
 };
 
 }  // namespace quern::internal

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "control_plane/note_file.h"
 #include "quern/cluster/node.h"
-#include "quern/remoting/asio_io.h"
 
 namespace quern::internal {
 
@@ -22,29 +22,13 @@ class MembersFile {
                                                      const cluster::NodeOptions& node,
                                                      cluster::ControlPlane* global = nullptr);
 
-  // Writes what is pending. Blocks the thread.
-  ~MembersFile();
-  MembersFile(const MembersFile&) = delete;
-  MembersFile& operator=(const MembersFile&) = delete;
-
   // Replaces the file on a thread of its own. A failure is logged. Never waits.
   void Keep(const std::vector<std::string>& addresses);
 
  private:
-  MembersFile(std::string path, Logger& logger, std::unique_ptr<remoting::AsioIo> thread)
-      : path_(std::move(path)), logger_(logger), thread_(std::move(thread)) {}
+  explicit MembersFile(std::unique_ptr<NoteWriter> writer) : writer_(std::move(writer)) {}
 
-  void WritePending();
-
-  const std::string path_;
-  Logger& logger_;
-
-  // Used by the thread only.
-  std::string written_;
-  std::string pending_;
-  bool has_warned_ = false;
-
-  const std::unique_ptr<remoting::AsioIo> thread_;  // last: it uses all members above
+  const std::unique_ptr<NoteWriter> writer_;
 };
 
 }  // namespace quern::internal

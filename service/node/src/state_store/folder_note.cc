@@ -6,8 +6,7 @@
 #include <absl/strings/ascii.h>
 
 #include "control_plane/consent.h"
-#include "control_plane/replace_file.h"
-#include "options/text_file.h"
+#include "control_plane/note_file.h"
 
 namespace quern::internal {
 namespace {
@@ -17,10 +16,9 @@ constexpr char kStateFileName[] = "state.db";
 }  // namespace
 
 Status FolderNote::Confirm(absl::FunctionRef<StatusOr<bool>()> is_newly_restored) const {
-  if (std::error_code ignored; !std::filesystem::exists(path, ignored)) return absl::OkStatus();
-  const StatusOr<std::string> text = ReadSmallFile(path);
-  if (!text.ok()) return text.status();
-  const std::string last(absl::StripAsciiWhitespace(*text));
+  const StatusOr<std::optional<std::string>> text = ReadNote(path);
+  if (!text.ok() || !*text) return text.status();
+  const std::string last(absl::StripAsciiWhitespace(**text));
   const bool uses_file = choice.database_name.empty();
   if (uses_file == (last == kStateFileName)) return absl::OkStatus();
   const StatusOr<bool> is_meant = is_newly_restored();
