@@ -1,6 +1,6 @@
 # A compiler and the libraries from conda-forge, for distributions that ./dev cannot install packages on. docs/install.md has the
-# commands. No version has an upper limit, so this is also how Quern is tried with the newest of each. libnats and nats-server
-# come from elsewhere.
+# commands. No version has an upper limit, so this is also how Quern is tried with the newest of each. libnats, nats-server
+# and libcsv come from elsewhere.
 name: quern
 channels:
   - conda-forge
@@ -29,6 +29,7 @@ dependencies:
   - nlohmann_json
   - tomlplusplus
   - cli11
+  - libarchive
   # Tests and benchmarks
   - gtest
   - gmock
