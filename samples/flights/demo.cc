@@ -1,361 +1,457 @@
-#include "flights/demo.h"
+// `flights demo`: the launcher. It reads the input, starts a cluster, has the flights counted, kills
+// or pauses a node half way, and checks every number.
 
-#include <unistd.h>
+#include <absl/cleanup/cleanup.h>
+#include <signal.h>
+#include <stdlib.h>
 
+#include <algorithm>
+#include <array>
+#include <chrono>
 #include <filesystem>
-#include <fstream>
+#include <format>
+#include <functional>
 #include <iostream>
+#include <map>
 #include <memory>
-#include <optional>
+#include <ranges>
+#include <set>
+#include <string>
 #include <utility>
 
-#include "flights/airports.h"
-#include "flights/control_planes.h"
-#include "flights/dev_cluster.h"
-#include "flights/disturbance.h"
-#include "flights/fleet.h"
-#include "flights/interrupt.h"
-#include "flights/limits.h"
-#include "flights/link.h"
-#include "flights/node_main.h"
-#include "flights/prepared_input.h"
-#include "flights/progress_meter.h"
-#include "flights/readers.h"
+#include "flights/airport.h"
+#include "flights/cluster.h"
+#include "flights/commands.h"
+#include "flights/import.h"
+#include "flights/process.h"
+#include "flights/reader.h"
 #include "flights/report.h"
-#include "flights/run_folder.h"
-#include "flights/survey.h"
 #include "flights/verifier.h"
-#include "quern/remoting/security.h"
+#include "quern/cluster/nats_control_plane.h"
+#include "quern/datacenter/client.h"
 
 namespace flights {
 namespace {
 
+using namespace std::chrono_literals;
+
+constexpr auto kPollEvery = 20ms;
+constexpr auto kAskTimeout = 1s;
+constexpr auto kConnectTimeout = 20s;
+constexpr auto kStallMax = 60s;  // a wait fails if no batch is answered for this long
+
 double Seconds(quern::Duration duration) { return std::chrono::duration<double>(duration).count(); }
 
-// The state of a run. Members are destroyed in reverse order: the client before the nodes that it
-// talks to, the nodes before the control planes, and the folder last.
+// One run. Its steps are the functions that Run() calls in order.
 class Demo {
  public:
-  Demo(const DemoOptions& options, quern::Clock& clock)
-      : options_(options), clock_(clock), meter_(::isatty(STDERR_FILENO) == 1, clock.Now()) {}
+  Demo(const Options& options, std::string folder)
+      : options_(options), folder_(std::move(folder)) {}
 
-  quern::Status Run() {
-    const auto get_cluster = options_.attach ? &Demo::Attach : &Demo::StartProcesses;
-    for (const auto step : {&Demo::LookAtInput, get_cluster, &Demo::StartReaders, &Demo::Work,
-                            &Demo::Collect, &Demo::Verify}) {
-      if (quern::Status status = (this->*step)(); !status.ok()) return status;
+  quern::StatusOr<Result> Run() {
+    const auto get_cluster = options_.attach ? &Demo::Attach : &Demo::StartCluster;
+    for (const auto step : {&Demo::ReadInput, get_cluster, &Demo::StartReaders, &Demo::Count,
+                            &Demo::CollectTotals, &Demo::CollectStats}) {
+      if (WaitForInterrupt(0ms)) return absl::CancelledError("interrupted");
+      const quern::Status status = (this->*step)();
+      meter_.Clear();
+      if (!status.ok()) return status;
     }
-    fleet_->Leave(kLeaveTimeout);
-    return absl::OkStatus();
+    result_.differences = Compare(Recount(options_.data, input_), result_.airports);
+    return result_;
   }
 
-  const DemoResult& result() const { return result_; }
-
-  // Returns true if the error returned by Run() was caused by an option.
+  // Returns true if an option has caused the error of Run().
   bool wrong_usage() const { return wrong_usage_; }
 
-  // Clears the progress bar, so that a line can be printed.
-  void EndProgress() { std::cerr << meter_.Interrupt() << std::flush; }
-
  private:
-  quern::Status LookAtInput();
-  quern::Status StartProcesses();
-  quern::Status MakeKey();
+  quern::Status ReadInput();
+  quern::Status StartCluster();
   quern::Status Attach();
-  quern::Status Connect(const LinkOptions& options);
   quern::Status StartReaders();
-  quern::Status Work();
-  quern::Status Collect();
-  quern::Status Verify();
+  quern::Status Count();
+  quern::Status CollectTotals();
+  quern::Status CollectStats();
 
+  quern::Status Connect(const quern::ClusterNodeOptions& settings);
+  quern::Status KillNode();
+  quern::Status PauseNode();
+  void ChooseVictim(const std::string& wanted);
+
+  quern::Status WaitUntil(const std::string& what, const std::function<bool()>& condition);
+  quern::Status Poll();
+  quern::Status AdvanceReaders();
+  quern::Status AskForTotals();
+  quern::StatusOr<NodeStats> AskProbe(const std::string& node, const ProbeArguments& arguments);
   void Say(const std::string& text);
-  void ShowProgress();
-  quern::Status CheckStall();
-  quern::StatusOr<v1::Totals> TotalsOf(const std::string& airport, quern::Time deadline);
-  quern::Status AddUpNodeStats();
+  bool IsDone() const { return progress_[0].done && progress_[1].done; }
+  uint64_t EventsAnswered() const {
+    return progress_[0].events_answered + progress_[1].events_answered;
+  }
 
-  // LookAtInput may replace the path of the data with that of a converted copy.
-  DemoOptions options_;
-  quern::Clock& clock_;
+  const Options& options_;
+  const std::string folder_;
+  quern::Clock& clock_ = quern::SystemClock();
   ProgressMeter meter_;
-  RunFolder folder_;
-  Airports airports_;
-  Survey survey_;
-  std::string key_file_;                // empty: connections are not encrypted
-  std::optional<DevCluster> attached_;  // with it, there are no planes and the fleet is empty
-  std::unique_ptr<ControlPlanes> planes_;
-  std::unique_ptr<Fleet> fleet_;
-  std::unique_ptr<Link> link_;
-  std::unique_ptr<Readers> readers_;
-  std::unique_ptr<Disturbance> disturbance_;
-  quern::Time started_;
-  quern::Time moved_on_at_;  // when the number of answered batches last increased
-  uint64_t answered_ = 0;
+  Homes homes_;
+  Imported input_;
+
+  // Each of these needs the ones above it, and is destroyed before them.
+  LocalCluster children_{options_, folder_};  // empty with --attach
+  std::unique_ptr<quern::cluster::NatsControlPlane> global_;
+  std::unique_ptr<quern::System> system_;
+  std::unique_ptr<quern::datacenter::Client> client_;
+  std::array<quern::Ref<ReaderApi>, 2> readers_;  // of the odd and of the even rows
+  std::array<Progress, 2> progress_;
+
+  bool is_counting_ = false;
+  uint64_t events_max_ = UINT64_MAX;  // per reader
+  quern::Time started_at_;
+  quern::Time struck_at_;              // when the victim was killed or stopped
+  std::set<std::string> lived_there_;  // the airports on the victim at that time
+  std::set<std::string> moved_;        // the airports that have answered from elsewhere since
+  int probes_ = 0;                     // each probe needs a new name
   bool wrong_usage_ = false;
-  DemoResult result_;
+  Result result_;
 };
 
-void Demo::Say(const std::string& text) {
-  if (options_.json || text.empty()) return;
-  EndProgress();
-  std::cout << text << std::flush;
-}
-
-quern::Status Demo::LookAtInput() {
-  if (quern::Status status = folder_.Make(kFreeBytesMin); !status.ok()) return status;
-  auto airports = Airports::Load(options_.airports_path, {.border_west = options_.border_west});
-  if (!airports.ok()) return airports.status();
-  airports_ = *std::move(airports);
-  auto input =
-      PrepareInput(options_.data_path, folder_.path(),
-                   {.row_limit = options_.row_limit, .strict = options_.strict}, airports_);
+quern::Status Demo::ReadInput() {
+  auto homes = Homes::Load(options_.airports_path, options_.border_west);
+  if (!homes.ok()) return homes.status();
+  homes_ = *std::move(homes);
+  auto input = Import(options_.data, homes_, folder_);
   if (!input.ok()) return input.status();
-  survey_ = std::move(input->survey);
-  options_.data_path = input->path;
-  options_.row_limit = input->row_limit;
+  input_ = *std::move(input);
+  result_.flights = input_.flights;
+  result_.cross_dc_share =
+      static_cast<double>(input_.crossing) / static_cast<double>(input_.flights);
 
-  uint64_t west = 0;
-  for (const std::string& airport : survey_.airports) west += airports_.Home(airport) == kWest;
-  Say("flights demo   " + WithCommas(survey_.flights) + " flights, " +
-      WithCommas(survey_.airports.size()) + " airports: " + WithCommas(west) +
-      " at home in us-west, " + WithCommas(survey_.airports.size() - west) + " in us-east\n");
-  if (survey_.malformed.count > 0) {
-    std::string text = WithCommas(survey_.malformed.count) + " malformed rows left out";
-    for (const MalformedRow& row : survey_.malformed.first) {
-      text += "\n  line " + std::to_string(row.line) + ": " + row.reason;
-    }
-    std::cerr << text << "\n";
+  const uint64_t airports = input_.airports.size();
+  const uint64_t west = std::ranges::count_if(
+      input_.airports, [](const auto& entry) { return entry.second == kWest; });
+  Say(std::format("flights demo   {} flights, {} airports: {} at home in us-west, {} in us-east\n",
+                  WithCommas(input_.flights), WithCommas(airports), WithCommas(west),
+                  WithCommas(airports - west)));
+  if (input_.malformed > 0) {
+    std::cerr << WithCommas(input_.malformed) << " malformed rows left out\n";
+    for (const std::string& row : input_.first_malformed) std::cerr << "  " << row << "\n";
   }
-  if (options_.keep) {
-    folder_.Keep();
-    std::cerr << "logs and data stay in " << folder_.path() << "\n";
-  }
+  if (!input_.ambiguous_date.empty()) std::cerr << input_.ambiguous_date << "\n";
   return absl::OkStatus();
 }
 
-quern::Status Demo::StartProcesses() {
-  auto planes = ControlPlanes::Start(folder_.path());
-  if (!planes.ok()) return planes.status();
-  planes_ = *std::move(planes);
-  if (interrupted()) return absl::CancelledError("interrupted");
-  if (options_.tls) {
-    if (quern::Status made = MakeKey(); !made.ok()) return made;
+quern::Status Demo::StartCluster() {
+  if (quern::Status started = children_.Start(); !started.ok()) return started;
+  for (const auto& [name, process] : children_.nodes()) {
+    const auto is_ready = [&process] { return process->LastLine(kNodeIsReady).has_value(); };
+    if (quern::Status ready = WaitUntil(name + " to start", is_ready); !ready.ok()) return ready;
   }
-  Say("  control planes  us-west " + planes_->url(kWest) + "   us-east " + planes_->url(kEast) +
-      "   global " + planes_->global_url() + "\n");
-
-  fleet_ = std::make_unique<Fleet>(
-      Fleet::Options{.executable = "/proc/self/exe", .folder = folder_.path()}, clock_);
-  for (const NodeName& name : NodeNames(options_.nodes)) {
-    quern::Status started = fleet_->Start({.name = name,
-                                           .nats_url = planes_->url(name.datacenter),
-                                           .global_nats_url = planes_->global_url(),
-                                           .airports_path = options_.airports_path,
-                                           .border_west = options_.border_west,
-                                           .lease_divisor = options_.pause ? kPauseLeaseDivisor : 1,
-                                           .key_file = key_file_,
-                                           .compression = options_.compression,
-                                           .nats_token_file = planes_->token_file()});
-    if (!started.ok()) return started;
-  }
-  if (quern::Status ready = fleet_->WaitUntilReady(kReadyTimeout); !ready.ok()) return ready;
-  std::string nodes = "  nodes           us-west";
-  for (const NodeName& name : NodeNames(options_.nodes)) {
-    if (name == NodeName{std::string(kEast), "node-1"}) nodes += "   us-east";
-    nodes += " " + name.node;
-  }
-  Say(nodes + "\n");
-  const int divisor = options_.pause ? kPauseLeaseDivisor : 1;
-  return Connect({.cluster = std::string(kClusterId),
-                  .global_url = planes_->global_url(),
-                  .lease = quern::cluster::LeaseTimes().DividedBy(divisor).length,
-                  .key_file = key_file_,
-                  .compression = options_.compression,
-                  .token_file = planes_->token_file()});
+  std::string names;
+  for (int i = 1; i <= options_.nodes; ++i) names += std::format(" node-{}", i);
+  Say(std::format("  nodes           us-west{0}   us-east{0}\n", names));
+  return Connect(children_.settings());
 }
 
-// Writes the key that all processes of this run share.
-quern::Status Demo::MakeKey() {
-  const auto key = quern::remoting::NewKey();
-  if (!key.ok()) return key.status();
-  key_file_ = folder_.path() + "/flights.keys";
-  std::ofstream file(key_file_);
-  if (!(file << *key << std::flush)) return absl::UnavailableError("cannot write " + key_file_);
+// Makes the launcher a client of both datacenters, which it finds in the global control plane.
+quern::Status Demo::Connect(const quern::ClusterNodeOptions& settings) {
+  auto global = quern::cluster::NatsControlPlane::Connect(
+      {.url = settings.global_control_plane, .cluster = settings.cluster});
+  if (!global.ok()) return global.status();
+  global_ = *std::move(global);
+  system_ = std::make_unique<quern::System>("launcher");
+  auto client = quern::datacenter::Client::Connect(
+      *system_, {.cluster_id = settings.cluster,
+                 .client_id = "launcher",
+                 .global = global_.get(),
+                 .home = [this](const quern::GrainId& id) { return homes_.Of(id.key); },
+                 .lease = {.length = settings.lease,
+                           .renew_every = settings.lease / 10,
+                           .renew_timeout = settings.lease / 20,
+                           .fence_at = settings.lease / 5 * 4},
+                 .wait_for = {kWest, kEast},
+                 .connect_timeout = kConnectTimeout,
+                 .security = {.key_file = settings.key_file},
+                 .wire = {.compression = settings.wire.compression}});
+  if (!client.ok()) return client.status();
+  client_ = *std::move(client);
   return absl::OkStatus();
 }
 
 quern::Status Demo::Attach() {
-  auto cluster = DevCluster::FromEnvironment(folder_.path());
-  if (!cluster.ok()) return cluster.status();
-  attached_ = *std::move(cluster);
-  fleet_ = std::make_unique<Fleet>(Fleet::Options{}, clock_);
-  // The nodes have another working directory.
-  options_.data_path = std::filesystem::absolute(options_.data_path);
-  const LinkOptions& link = attached_->link_options();
-  Say("  attached to     " + link.cluster + "   global control plane nats://" +
-      quern::cluster::NatsControlPlane::Servers(link.global_url).value_or("") + "\n");
-
-  const auto unfit = [](const quern::Status& why) {
-    if (absl::IsCancelled(why)) return why;
-    return quern::Status(
-        why.code(), std::string(why.message()) + "; the demo needs a new cluster: " + kDevCommand);
-  };
-  if (quern::Status connected = Connect(link); !connected.ok()) return unfit(connected);
-  // Airports remember the rows that they have counted, and would skip them in a second run.
-  const quern::Time deadline = clock_.Now() + kTotalsTimeout;
-  for (const std::string& airport : survey_.airports) {
-    const auto answer = TotalsOf(airport, deadline);
-    if (!answer.ok()) return unfit(answer.status());
-    if (answer->totals().departures() + answer->totals().arrivals() > 0) {
-      return unfit(absl::FailedPreconditionError(airport + " has counted flights already"));
-    }
+  const auto settings = DevSettings();
+  if (!settings.ok()) return settings.status();
+  const auto servers = quern::cluster::NatsControlPlane::Servers(settings->global_control_plane);
+  Say(std::format("  attached to     {}   global control plane nats://{}\n", settings->cluster,
+                  servers.value_or("")));
+  quern::Status status = Connect(*settings);
+  if (status.ok()) status = AskForTotals();
+  // Airports remember the batches that they have counted, and would skip them in a second run.
+  for (const auto& [airport, summary] : result_.airports) {
+    if (summary.totals.departures + summary.totals.arrivals == 0) continue;
+    status.Update(absl::FailedPreconditionError(airport + " has counted flights already"));
   }
-  return absl::OkStatus();
-}
-
-quern::Status Demo::Connect(const LinkOptions& options) {
-  auto link = Link::Open(options, airports_);
-  if (!link.ok()) return link.status();
-  link_ = *std::move(link);
-  return absl::OkStatus();
+  if (status.ok()) return status;
+  return absl::FailedPreconditionError(std::string(status.message()) +
+                                       "; the demo needs a new cluster: " + kDevCommand);
 }
 
 quern::Status Demo::StartReaders() {
-  readers_ = std::make_unique<Readers>(options_, survey_);
-  disturbance_ = std::make_unique<Disturbance>(options_, *fleet_, attached_ ? &*attached_ : nullptr,
-                                               *readers_, clock_);
-  if (quern::Status spawned = readers_->Spawn(link_->system()); !spawned.ok()) return spawned;
-  started_ = moved_on_at_ = clock_.Now();
-  if (quern::Status begun = readers_->Start(started_); !begun.ok()) return begun;
-  const std::vector<std::string> nodes = readers_->nodes();
-  Say("  readers         odd rows " + nodes[0] + "   even rows " + nodes[1] + "\n");
-  quern::Status possible = disturbance_->Check();
-  wrong_usage_ = !possible.ok();
-  return possible;
-}
-
-quern::Status Demo::Work() {
-  while (!readers_->done() || !disturbance_->over()) {
-    if (quern::Status status = fleet_->Poll(kProgressEvery); !status.ok()) return status;
-    const auto restarted = attached_ ? std::string() : planes_->Supervise();
-    if (!restarted.ok()) return restarted.status();
-    Say(*restarted);
-    if (quern::Status status = readers_->Refresh(clock_.Now()); !status.ok()) return status;
-    const auto said = disturbance_->Step();
-    if (!said.ok()) return said.status();
-    Say(*said);
-    ShowProgress();
-    if (quern::Status status = CheckStall(); !status.ok()) return status;
+  for (size_t i = 0; i < readers_.size(); ++i) {
+    const std::string datacenter = i == 0 ? kWest : kEast;
+    const std::string name = i == 0 ? "odd" : "even";
+    quern::Datacenter place = system_->InDatacenter(datacenter);
+    if (!options_.attach && options_.nodes > 1) {  // avoid the node that an option names
+      const std::string first = datacenter + "/node-1";
+      place = place.OnNode(options_.kill == first || options_.pause == first ? "node-2" : "node-1");
+    }
+    const auto reader = place.Spawn<ReaderApi>("reader-" + name, {name, input_.parts[i]});
+    const auto progress = reader.ok() ? reader->Ask(SendUpTo{0}, kConnectTimeout) : reader.status();
+    if (!progress.ok()) return progress.status();
+    readers_[i] = *reader;
+    progress_[i] = *progress;
   }
-  result_.seconds = Seconds(clock_.Now() - started_);
-  EndProgress();
+  Say(std::format("  readers         odd rows {}   even rows {}\n", progress_[0].node,
+                  progress_[1].node));
+  for (const auto& [flag, node] :
+       {std::pair("--kill", options_.kill), {"--pause", options_.pause}}) {
+    if (!std::ranges::contains(progress_, node, &Progress::node)) continue;
+    wrong_usage_ = true;
+    return absl::InvalidArgumentError(std::format(
+        "{} {}: a reader runs there, and readers are not restarted; choose a node without one{}",
+        flag, node, options_.nodes == 1 ? " (--nodes 2 or more)" : ""));
+  }
   return absl::OkStatus();
 }
 
-void Demo::ShowProgress() {
-  const quern::Time now = clock_.Now();
-  const double seconds = Seconds(now - started_);
-  std::cerr << meter_.Show({.done = readers_->answered(),
-                            .total = readers_->planned(),
-                            .flights_per_s = readers_->flights_answered() / std::max(seconds, 1e-3),
-                            .p99_ms = readers_->latency().Quantile(0.99) / 1000},
-                           now)
-            << std::flush;
+quern::Status Demo::Count() {
+  is_counting_ = true;
+  started_at_ = clock_.Now();
+  if (!options_.no_kill) {
+    // Each reader has about as many events as there are flights. It holds a quarter of them back,
+    // so that work is left for the failure, however fast the machine is.
+    events_max_ = input_.flights * 3 / 4 + 1;
+    const auto is_half_way = [this] { return EventsAnswered() >= input_.flights; };
+    quern::Status status = WaitUntil("half of the flights", is_half_way);
+    if (status.ok()) status = options_.pause.empty() ? KillNode() : PauseNode();
+    if (!status.ok()) return status;
+  }
+  const quern::Status counted = WaitUntil("the readers", [this] { return IsDone(); });
+  is_counting_ = false;
+  result_.seconds = Seconds(clock_.Now() - started_at_);
+  result_.batches_resent = progress_[0].batches_resent + progress_[1].batches_resent;
+  return counted;
 }
 
-quern::Status Demo::CheckStall() {
-  const quern::Time now = clock_.Now();
-  if (readers_->answered() != answered_) {
-    answered_ = readers_->answered();
-    moved_on_at_ = now;
+quern::Status Demo::KillNode() {
+  ChooseVictim(options_.kill);
+  // The readers continue first, so that batches are under way when the node dies.
+  events_max_ = UINT64_MAX;
+  if (quern::Status advanced = AdvanceReaders(); !advanced.ok()) return advanced;
+  if (result_.victim.empty()) {
+    Say("nothing to kill: every node holds a reader (--nodes 2 or more)\n");
+    return absl::OkStatus();
   }
-  if (now - moved_on_at_ < kStallMax) return absl::OkStatus();
-  return absl::DeadlineExceededError(
-      "no batch was answered for " + std::to_string(kStallMax.count()) + " s, " +
-      std::to_string(answered_) + " of " + std::to_string(readers_->planned()) + " are" +
-      readers_->unanswered());
-}
-
-quern::Status Demo::Collect() {
-  const quern::Time deadline = clock_.Now() + kTotalsTimeout;
-  for (const std::string& airport : survey_.airports) {
-    auto totals = TotalsOf(airport, deadline);
-    if (!totals.ok()) return totals.status();
-    result_.airports[airport] = *std::move(totals);
+  struck_at_ = clock_.Now();
+  if (!options_.attach) {
+    children_.Kill(result_.victim);
+  } else if (quern::Status killed = KillOnDev(result_.victim, folder_); !killed.ok()) {
+    return killed;
   }
-  if (quern::Status status = AddUpNodeStats(); !status.ok()) return status;
-  if (disturbance_->killed()) result_.killed = disturbance_->killed()->ToString();
-  if (disturbance_->paused()) result_.paused = disturbance_->paused()->ToString();
-  result_.grains_moved = disturbance_->GrainsMoved(result_.airports);
-  result_.first_answer_ms = disturbance_->first_answer_ms();
-  result_.flights = survey_.flights;
-  result_.flights_per_s = static_cast<double>(survey_.flights) / std::max(result_.seconds, 1e-3);
-  result_.p99_ms = readers_->latency().Quantile(0.99) / 1000;
-  result_.cross_dc_share =
-      static_cast<double>(survey_.cross) / static_cast<double>(survey_.flights);
-  result_.batches_resent = readers_->resent();
+  Say(std::format("kill {} (SIGKILL)   {} grains lived there\n", result_.victim,
+                  WithCommas(lived_there_.size())));
   return absl::OkStatus();
 }
 
-quern::StatusOr<v1::Totals> Demo::TotalsOf(const std::string& airport, quern::Time deadline) {
-  const auto grain = link_->system().Grain<AirportApi>(airport);
-  for (;;) {
-    auto totals = grain.Ask(v1::GetTotals(), kProgressTimeout);
-    if (totals.ok()) return totals;
-    if (absl::IsNotFound(totals.status()) || clock_.Now() >= deadline) {
-      return quern::Status(totals.status().code(), "cannot get the totals of " + airport + ": " +
-                                                       std::string(totals.status().message()));
-    }
-    if (quern::Status status = fleet_->Poll(kProgressEvery); !status.ok()) return status;
-  }
-}
+// Has the node stop just before a save, and wakes it when that grain has a new owner.
+quern::Status Demo::PauseNode() {
+  const std::string& node = options_.pause;
+  const Process& process = *children_.nodes().at(node);
+  ChooseVictim(node);
+  result_.paused = true;
+  struck_at_ = clock_.Now();
+  AskProbe(node, {.stop_before_save = true}).IgnoreError();  // the node may stop before it answers
 
-quern::Status Demo::AddUpNodeStats() {
-  const quern::Time deadline = clock_.Now() + kControlTimeout;
-  for (;;) {
-    result_.refused_writes = 0;
-    uint64_t bytes_saved = 0;
-    for (const NodeName& name : fleet_->Running()) {
-      auto stats =
-          fleet_->Ask(name, v1::ToNode::COMMAND_STATS, v1::FromNode::kStats, kControlTimeout);
-      if (!stats.ok()) return stats.status();
-      result_.refused_writes += stats->stats().refused_writes();
-      bytes_saved += stats->stats().bytes_saved();
-    }
-    if (options_.compression != "auto") result_.bytes_saved = bytes_saved;
-    if (!disturbance_->paused() || result_.refused_writes > 0) return absl::OkStatus();
-    if (clock_.Now() >= deadline) {
-      return absl::InternalError("the late writes of " + disturbance_->paused()->ToString() +
-                                 " were not refused");
-    }
-    if (quern::Status status = fleet_->Poll(kProgressEvery); !status.ok()) return status;
-  }
-}
+  events_max_ = UINT64_MAX;
+  std::optional<std::string> airport;
+  const auto stopped = [&] { return (airport = process.LastLine(kStopsBeforeSave)) || IsDone(); };
+  quern::Status status = WaitUntil(node + " to stop", stopped);
+  if (!status.ok()) return status;
+  if (!airport) return absl::FailedPreconditionError(node + " had no write left; give more rows");
+  lived_there_.insert(*airport);
+  Say(std::format("stop {} (SIGSTOP)   {} grains lived there, a write of {} under way\n", node,
+                  WithCommas(lived_there_.size()), *airport));
 
-quern::Status Demo::Verify() {
-  const auto expected = Recompute(options_.data_path, options_.row_limit);
-  if (!expected.ok()) return expected.status();
-  result_.differences = Compare(*expected, result_.airports);
+  status = WaitUntil(*airport + " to move", [&] { return moved_.contains(*airport); });
+  if (status.ok()) status = CollectTotals();  // this moves the grains that have no work left
+  if (!status.ok()) return status;
+  process.Signal(SIGCONT);
+  Say(std::format(
+      "wake {} (SIGCONT)   after {:.2f} s, its grains live elsewhere; its late writes go out now\n",
+      node, Seconds(clock_.Now() - struck_at_)));
   return absl::OkStatus();
 }
 
-int ExitCodeOf(const quern::Status& status, const Demo& demo) {
-  if (absl::IsCancelled(status) || interrupted()) return kExitInterrupted;
-  return demo.wrong_usage() ? kExitUsage : kExitFailure;
+// Takes the wanted node, or else the one without a reader that has the most airports, if any.
+void Demo::ChooseVictim(const std::string& wanted) {
+  std::map<std::string, std::set<std::string>> airports_on;
+  for (const auto& [name, process] : children_.nodes()) airports_on.try_emplace(name);
+  for (const Progress& reader : progress_) {
+    for (const auto& [airport, at] : reader.airports) airports_on[at.node].insert(airport);
+  }
+  for (const Progress& reader : progress_) airports_on.erase(reader.node);
+  if (wanted.empty() && airports_on.empty()) return;
+
+  const auto size = [](const auto& entry) { return entry.second.size(); };
+  result_.victim = wanted.empty() ? std::ranges::max_element(airports_on, {}, size)->first : wanted;
+  lived_there_ = airports_on[result_.victim];
+}
+
+quern::Status Demo::CollectTotals() {
+  if (quern::Status asked = AskForTotals(); !asked.ok()) return asked;
+  for (const std::string& airport : lived_there_) {
+    if (result_.airports[airport].node != result_.victim) moved_.insert(airport);
+  }
+  result_.grains_moved = moved_.size();
+  return absl::OkStatus();
+}
+
+quern::Status Demo::CollectStats() {
+  uint64_t bytes_saved = 0;
+  for (const auto& [node, process] : children_.nodes()) {
+    // A paused node has to join again before it answers, and its late write must have failed.
+    const bool was_paused = node == options_.pause;
+    quern::StatusOr<NodeStats> stats;
+    const auto has_stats = [&] {
+      stats = AskProbe(node, {});
+      return stats.ok() && (!was_paused || stats->refused_writes > 0);
+    };
+    const std::string what = (was_paused ? "a refused write of " : "the counters of ") + node;
+    if (quern::Status status = WaitUntil(what, has_stats); !status.ok()) return status;
+    result_.refused_writes += stats->refused_writes;
+    bytes_saved += stats->bytes_saved;
+  }
+  if (options_.compression != "auto") result_.bytes_saved = bytes_saved;
+  return absl::OkStatus();
+}
+
+// Keeps the run going until `condition` holds. Fails on Ctrl-C, a lost process or a stall.
+quern::Status Demo::WaitUntil(const std::string& what, const std::function<bool()>& condition) {
+  quern::Time progressed_at = clock_.Now();
+  for (uint64_t answered = 0; !condition();) {
+    if (WaitForInterrupt(kPollEvery)) return absl::CancelledError("interrupted");
+    if (quern::Status polled = Poll(); !polled.ok()) return polled;
+    if (is_counting_ && EventsAnswered() > answered) {
+      answered = EventsAnswered();
+      progressed_at = clock_.Now();
+    } else if (clock_.Now() - progressed_at > kStallMax) {
+      const std::string& error = progress_[progress_[0].done ? 1 : 0].last_error;
+      return absl::DeadlineExceededError(
+          std::format("waited {} s for {}; {}", kStallMax.count(), what,
+                      error.empty() ? "run with --keep and see the logs" : "last error: " + error));
+    }
+  }
+  return absl::OkStatus();
+}
+
+quern::Status Demo::Poll() {
+  const auto news = children_.Supervise();
+  if (!news.ok()) return news.status();
+  Say(*news);
+  if (!is_counting_) return absl::OkStatus();
+
+  if (quern::Status advanced = AdvanceReaders(); !advanced.ok()) return advanced;
+  result_.p99_ms = std::max(progress_[0].p99_ms, progress_[1].p99_ms);
+  const uint64_t flights = EventsAnswered() / 2;
+  meter_.Show(100 * flights / input_.flights,
+              static_cast<double>(flights) / Seconds(clock_.Now() - started_at_), result_.p99_ms);
+  return absl::OkStatus();
+}
+
+// Lets the readers continue, fetches their progress, and notes the airports that have moved.
+quern::Status Demo::AdvanceReaders() {
+  std::array asks = {readers_[0].AskAsync(SendUpTo{events_max_}, kAskTimeout),
+                     readers_[1].AskAsync(SendUpTo{events_max_}, kAskTimeout)};
+  for (auto [ask, reader] : std::views::zip(asks, progress_)) {
+    auto answer = ask.Await();
+    if (answer.ok()) reader = *std::move(answer);
+    if (!answer.ok()) reader.last_error = answer.status().ToString();  // the next poll asks again
+    if (reader.failed) return absl::AbortedError("a reader has failed: " + reader.last_error);
+
+    for (const auto& [airport, location] : reader.airports) {
+      const double ms = 1000 * Seconds(location.since - struck_at_.time_since_epoch());
+      if (ms < 0 || location.node == result_.victim || !lived_there_.contains(airport)) continue;
+      moved_.insert(airport);
+      result_.first_answer_ms = std::min(ms, result_.first_answer_ms.value_or(ms));
+    }
+  }
+  return absl::OkStatus();
+}
+
+quern::Status Demo::AskForTotals() {
+  for (const auto& [airport, home] : input_.airports) {
+    quern::StatusOr<Summary> summary;
+    const auto has_answer = [&] {
+      summary = system_->Grain<AirportApi>(airport).Ask(GetTotals{}, kAskTimeout);
+      return summary.ok() || absl::IsNotFound(summary.status());  // no node hosts airports
+    };
+    const quern::Status waited = WaitUntil("the totals of " + airport, has_answer);
+    if (!waited.ok()) return waited;
+    if (!summary.ok()) return summary.status();
+    result_.airports[airport] = *summary;
+  }
+  return absl::OkStatus();
+}
+
+quern::StatusOr<NodeStats> Demo::AskProbe(const std::string& node,
+                                          const ProbeArguments& arguments) {
+  const size_t slash = node.find('/');
+  const auto place = system_->InDatacenter(node.substr(0, slash)).OnNode(node.substr(slash + 1));
+  const auto probe = place.Spawn<ProbeApi>(std::format("probe-{}", ++probes_), arguments);
+  return probe.ok() ? probe->Ask(GetStats{}, kAskTimeout) : probe.status();
+}
+
+void Demo::Say(const std::string& text) {
+  if (options_.json || text.empty()) return;
+  meter_.Clear();
+  std::cout << text << std::flush;
+}
+
+// Makes the folder for the readers' files, the logs and the data of the control planes.
+quern::StatusOr<std::string> MakeFolder() {
+  constexpr uint64_t kFreeBytesMin = 256 << 20;
+  std::error_code error;
+  const std::filesystem::path parent = std::filesystem::temp_directory_path(error);
+  if (!error && std::filesystem::space(parent, error).available >= kFreeBytesMin) {
+    std::string path = std::filesystem::absolute(parent) / "quern-flights-XXXXXX";
+    if (::mkdtemp(path.data()) != nullptr) return path;
+  }
+  return absl::FailedPreconditionError(
+      "cannot make a temporary folder with 256 MiB of free space; set TMPDIR to another folder");
+}
+
+int Fail(const quern::Status& status, int exit_code) {
+  const bool interrupted = WaitForInterrupt(0ms);
+  std::cerr << "flights: " << (interrupted ? "interrupted" : status.message()) << "\n";
+  return interrupted ? kExitInterrupted : exit_code;
 }
 
 }  // namespace
 
-int RunDemo(const DemoOptions& options) {
-  Demo demo(options, quern::SystemClock());
-  const quern::Status status = demo.Run();
-  demo.EndProgress();
-  if (!status.ok()) {
-    std::cerr << "flights: " << std::string(status.message()) << "\n";
-    return ExitCodeOf(status, demo);
-  }
-  std::cout << (options.json ? JsonReport(demo.result()) : TextReport(demo.result())) << std::flush;
-  return demo.result().verified() ? kExitOk : kExitFailure;
+int RunDemo(const Options& options) {
+  CatchInterrupts();
+  const quern::StatusOr<std::string> folder = MakeFolder();
+  if (!folder.ok()) return Fail(folder.status(), kExitFailure);
+  if (options.keep) std::cerr << "logs and data stay in " << *folder << "\n";
+  const absl::Cleanup remove_folder = [&] {
+    std::error_code ignored;
+    if (!options.keep) std::filesystem::remove_all(*folder, ignored);
+  };
+
+  Demo demo(options, *folder);
+  const quern::StatusOr<Result> result = demo.Run();
+  if (!result.ok()) return Fail(result.status(), demo.wrong_usage() ? kExitUsage : kExitFailure);
+  std::cout << (options.json ? JsonReport(*result) : TextReport(*result)) << std::flush;
+  return result->differences.empty() ? kExitOk : kExitFailure;
 }
 
 }  // namespace flights

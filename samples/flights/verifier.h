@@ -1,44 +1,25 @@
-// Computes every number again in one plain loop over the file, and compares. To be independent, it
-// has its own parsing and counting, and shares only the decompression with the airports.
-//
-//   auto expected = Recompute("flights-2001-01.csv.zst", 0);
-//   std::vector<std::string> differences = Compare(*expected, totals);   // empty: all exact
-//
-// Recompute() blocks the thread.
+// The verifier counts the flights again in a plain loop, and compares that with the answers of the
+// grains. It has its own parser and its own arithmetic, so that it does not repeat their mistakes.
 
 #ifndef QUERN_SAMPLES_FLIGHTS_VERIFIER_H_
 #define QUERN_SAMPLES_FLIGHTS_VERIFIER_H_
 
-#include <array>
-#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
 
-#include "flights.pb.h"
-#include "quern/runtime/status.h"
+#include "flights/batch.h"
+#include "flights/import.h"
 
 namespace flights {
 
-struct ExpectedTotals {
-  uint64_t departures = 0;
-  uint64_t arrivals = 0;
-  int64_t delay_sum = 0;
-  uint64_t on_time = 0;
-  std::array<uint64_t, 18> histogram = {};
-  std::array<uint64_t, 24> departures_by_hour = {};
+// Returns the totals per airport. A file in the plain form of data/README.md is read itself. For
+// any other file, the loop reads the parts that the import has written.
+std::map<std::string, Totals> Recount(const ImportOptions& file, const Imported& imported);
 
-  uint32_t BusiestHour() const;
-};
-
-// Returns the totals per airport. Skips rows that are not flights. A `row_limit` of 0 means all
-// rows.
-quern::StatusOr<std::map<std::string, ExpectedTotals>> Recompute(const std::string& path,
-                                                                 uint64_t row_limit);
-
-// Returns one line per field that differs, and per airport that is in only one of the arguments.
-std::vector<std::string> Compare(const std::map<std::string, ExpectedTotals>& expected,
-                                 const std::map<std::string, v1::Totals>& actual);
+// Returns one line for each number that differs.
+std::vector<std::string> Compare(std::map<std::string, Totals> expected,
+                                 std::map<std::string, Summary> answers);
 
 }  // namespace flights
 

@@ -1,16 +1,19 @@
 // Runs the demo as its users do, with real processes, nats-servers and sockets.
 
+#include <absl/strings/str_split.h>
 #include <gmock/gmock.h>
 #include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
 #include <signal.h>
 
-#include <algorithm>
 #include <filesystem>
+#include <format>
+#include <string>
+#include <vector>
 
 #include "demo_run.h"
-#include "flights/flight_csv.h"
-#include "flights/options.h"
+#include "flights/commands.h"
+#include "flights/table.h"
 #include "temp_file.h"
 
 namespace flights {
@@ -108,24 +111,17 @@ TEST(DemoTest, CompressionSavesBytesAndKeepsEveryNumberExact) {
   }
 }
 
-// The nodes with readers are not known in advance, so the node to stop is found by trying.
+// A reader would run on this node if the option did not name it.
 TEST(DemoTest, LateWritesOfAStoppedNodeAreRefused) {
-  for (const NodeName& name : NodeNames(2)) {
-    DemoRun run(Short({"--pause", name.ToString()}));
-    const int code = run.Wait();
-    if (code == kExitUsage) {
-      EXPECT_THAT(run.errors(), HasSubstr(name.ToString() + ": a reader runs there"));
-      continue;
-    }
-    EXPECT_EQ(code, kExitOk) << run.output() << run.errors();
-    EXPECT_THAT(run.output(),
-                AllOf(HasSubstr("stop " + name.ToString() + " (SIGSTOP)"),
-                      HasSubstr("wake " + name.ToString() + " (SIGCONT)"),
-                      ContainsRegex("[1-9][0-9]* late writes refused"),
-                      HasSubstr("all 223 airports agree with the file in every field   OK\n")));
-    return;
-  }
-  FAIL() << "every node held a reader";
+  DemoRun run(Short({"--pause", "us-east/node-1"}));
+
+  EXPECT_EQ(run.Wait(), kExitOk) << run.output() << run.errors();
+
+  EXPECT_THAT(
+      run.output(),
+      AllOf(HasSubstr("stop us-east/node-1 (SIGSTOP)"), HasSubstr("wake us-east/node-1 (SIGCONT)"),
+            ContainsRegex("[1-9][0-9]* late writes refused"),
+            HasSubstr("all 223 airports agree with the file in every field   OK\n")));
 }
 
 TEST(DemoTest, ANodeWithAReaderIsNotKilled) {
@@ -164,16 +160,15 @@ TEST(DemoTest, AKilledNatsServerIsRestartedAndEveryNumberStaysExact) {
 // airports.
 TEST(DemoTest, TheDemoAcceptsAnotherMonth) {
   std::string text(kFlightsHeader);
-  auto csv = FlightCsv::Open(kJanuary, {.row_limit = 40'000});
-  for (;;) {
-    auto flight = (*csv)->Next();
-    if (!flight->has_value()) break;
-    if ((*flight)->row % 3 == 0) continue;
-    const uint32_t hour = ((*flight)->hour * 7 + 5) % 24;
-    text += "2002-02-11T" + std::string(hour < 10 ? "0" : "") + std::to_string(hour) + ":59Z," +
-            std::to_string((*flight)->delay_minutes * 3 - 40) + ",1," + (*flight)->destination +
-            "," + ((*flight)->row % 2 == 0 ? (*flight)->origin : (*flight)->destination) + "\n";
-    if ((*flight)->row % 5000 == 1) text += "not a flight\n";
+  TextFile january(kJanuary);
+  january.Next();  // the header
+  for (int row = 1; row <= 40'000; ++row) {
+    const std::vector<std::string> cells = absl::StrSplit(std::string(january.Next().value()), ',');
+    if (row % 3 == 0) continue;
+    text += std::format("2002-02-11T{:02}:59Z,{},1,{},{}\n",
+                        (std::stoi(cells[0].substr(11)) * 7 + 5) % 24, std::stoi(cells[1]) * 3 - 40,
+                        cells[4], cells[3 + row % 2]);
+    if (row % 5000 == 1) text += "not a flight\n";
   }
   TempFile month("flights-2002-02.csv", text);
   DemoRun run({"demo", "--data", month.path()});
@@ -209,6 +204,16 @@ TEST(DemoTest, AKilledLauncherLeavesNoChild) {
   WaitUntilGone(children);
 }
 
+TEST(DemoTest, HelpShowsTheUsageAndTheOptions) {
+  for (const std::vector<std::string>& arguments : {Short({"--help"}), {"--help"}, {"help"}}) {
+    DemoRun run(arguments);
+
+    EXPECT_EQ(run.Wait(), kExitOk);
+
+    EXPECT_THAT(run.output(), ContainsRegex("Usage: flights demo.*Examples.*--data FILE.*--json"));
+  }
+}
+
 TEST(DemoTest, InvalidInputIsReportedInOneLineWithTheSolution) {
   TempFile unknown("flights.csv", std::string(kFlightsHeader) + "2001-01-01T00:01Z,1,2,LAX,XQZ\n");
   TempFile malformed("flights.csv", std::string(kFlightsHeader) + "nonsense\n");
@@ -220,6 +225,14 @@ TEST(DemoTest, InvalidInputIsReportedInOneLineWithTheSolution) {
   };
   const Case cases[] = {
       {{"demo", "--noodes", "3"}, kExitUsage, "Did you mean \"--nodes\"?"},
+      {{}, kExitUsage, "a command is missing"},
+      {{"dmeo"}, kExitUsage, "Did you mean \"demo\"?"},
+      {{"demo", "extra"}, kExitUsage, "unexpected argument \"extra\""},
+      {{"demo", "--rows", "-1"}, kExitUsage, "\"-1\" is not a whole number"},
+      {{"demo", "--compress", "zip"}, kExitUsage, "zstd,brotli,gzip,none"},
+      {{"demo", "--nodes", "08", "--kill", "x"}, kExitUsage, "us-west/node-1 to us-east/node-8"},
+      {{"demo", "--no-kill", "--pause", "us-west/node-2"}, kExitUsage, "excludes"},
+      {{"demo", "--attach", "--tls"}, kExitUsage, "excludes"},
       {{"demo", "--nodes", "9"}, kExitUsage, "--nodes"},
       {{"demo", "--data", "no/such/file"}, kExitFailure, "--data"},
       {{"demo", "--airports", "no/such/file"}, kExitFailure, "--airports"},
