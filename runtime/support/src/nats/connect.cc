@@ -4,12 +4,15 @@
 #include <sys/socket.h>
 
 #include <cstdlib>
+#include <optional>
 #include <string_view>
 
 #include "nats/login_watch.h"
 #include "nats/open_descriptors.h"
 #include "nats/tls_watch.h"
+#include "quern/support/ip_address.h"
 #include "quern/support/nats_connect.h"
+#include "quern/support/url.h"
 
 namespace quern::support {
 namespace {
@@ -59,30 +62,33 @@ bool FailedInLogin() {
 }
 
 // Each try needs options of its own, because a change of used ones drops their authorities (nats.c
-// 3.4.1, opts.c, _getSSLCtx).
-NatsAttempt TryOnce(const std::string& url, const std::string& tls_name, const Clock& clock,
-                    Duration login_timeout,
-                    const std::function<natsStatus(natsOptions*)>& configure) {
+// 3.4.1, opts.c, _getSSLCtx). Without `tls_name`, it returns nothing if the server or an option demands TLS.
+std::optional<NatsAttempt> TryOnce(const std::string& url, const std::string& tls_name,
+                                   const Clock& clock, Duration login_timeout,
+                                   const std::function<natsStatus(natsOptions*)>& configure) {
   natsOptions* raw = nullptr;
   natsStatus s = natsOptions_Create(&raw);
   const NatsPtr<natsOptions> options(raw);
   if (s == NATS_OK) s = natsOptions_SetURL(raw, url.c_str());
   // Without this, the library looks at the name in a certificate only if it was built to do so.
-  if (s == NATS_OK) s = natsOptions_SetExpectedHostname(raw, tls_name.c_str());
+  if (s == NATS_OK && !tls_name.empty()) s = natsOptions_SetExpectedHostname(raw, tls_name.c_str());
   if (s == NATS_OK) s = natsOptions_SetAllowReconnect(raw, false);
   if (s == NATS_OK) s = configure(raw);
   natsConnection* connection = nullptr;
-  TlsWatch tls_watch(clock, login_timeout, tls_name);
+  TlsWatch tls_watch(clock, tls_name.empty() ? Duration::zero() : login_timeout, tls_name);
   const LoginWatch login_watch(url, login_timeout);
   if (s == NATS_OK) s = natsConnection_Connect(&connection, raw);
+  NatsPtr<natsConnection> owned(connection);
+  if (tls_name.empty() && tls_watch.has_seen_handshake()) return std::nullopt;
   if (s == NATS_OK) CloseOnExec(connection);
   // Newer libraries end a silent login themselves, before the LoginWatch (nats.c 3.10.1, _sendConnect).
-  return {.status = s == NATS_TIMEOUT && FailedInLogin() ? NATS_IO_ERROR : s,
-          .connection = NatsPtr<natsConnection>(connection),
-          .words = NatsWords(s),
-          .alert = tls_watch.alert(),
-          // The first options start the library's global threads. It keeps no text if that fails.
-          .lacks_thread = s == NATS_SYS_ERROR && (raw == nullptr || LacksThread())};
+  return NatsAttempt{
+      .status = s == NATS_TIMEOUT && FailedInLogin() ? NATS_IO_ERROR : s,
+      .connection = std::move(owned),
+      .words = NatsWords(s),
+      .alert = tls_watch.alert(),
+      // The first options start the library's global threads. It keeps no text if that fails.
+      .lacks_thread = s == NATS_SYS_ERROR && (raw == nullptr || LacksThread())};
 }
 
 }  // namespace
@@ -106,9 +112,15 @@ std::string NatsWords(natsStatus status) {
 NatsAttempt ConnectToNats(const NatsUrl& url, const std::string& address, const Clock& clock,
                           Duration login_timeout,
                           const std::function<natsStatus(natsOptions*)>& configure) {
+  // With a name, the library first reads all authorities of the system, which takes 80 ms. A local server rarely needs that.
+  const bool may_be_plain =
+      !url.url.starts_with("tls:") && IsLoopbackHost(Url::Split(address).host);
   const auto try_as = [&](const std::string& form) {
-    return TryOnce(form.substr(0, form.rfind(url.host_port)) + address, url.tls_name, clock,
-                   login_timeout, configure);
+    const std::string target = form.substr(0, form.rfind(url.host_port)) + address;
+    std::optional<NatsAttempt> attempt;
+    if (may_be_plain) attempt = TryOnce(target, "", clock, login_timeout, configure);
+    if (!attempt) attempt = TryOnce(target, url.tls_name, clock, login_timeout, configure);
+    return std::move(attempt).value();
   };
   NatsAttempt attempt = try_as(url.url);
   if (attempt.status != NATS_CONNECTION_AUTH_FAILED || url.as_typed.empty()) return attempt;

@@ -36,7 +36,7 @@ void WatchTlsOfThisThread(TlsWatch* watch);
 
 class TlsWatch {
  public:
-  // `patience` is how long the server may take.
+  // `patience` is how long the server may take. With zero, no handshake can succeed.
   TlsWatch(const Clock& clock, Duration patience, std::string server_name)
       : clock_(clock), patience_(patience), server_name_(std::move(server_name)) {
     WatchTlsOfThisThread(this);
@@ -47,6 +47,7 @@ class TlsWatch {
 
   // Returns the alert with which the server refused TLS (RFC 8446, section 6), or 0.
   int alert() const { return alert_; }
+  bool has_seen_handshake() const { return socket_ >= 0; }
 
   // Returns "" for an IP address, which may not be sent as a name.
   std::string server_name() const { return LooksLikeIpAddress(server_name_) ? "" : server_name_; }
