@@ -32,6 +32,7 @@ dependencies:
   - libarchive
   # Tests and benchmarks
   - gtest
+  - rapidcheck
   - gmock
   - benchmark
   - etcd

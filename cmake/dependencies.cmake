@@ -153,13 +153,6 @@ block(PROPAGATE QUERN_BUILD_POSTGRES)  # nothing else needs it, so the build sta
   quern_find_modules(POSTGRES QUERN_PQ "the state store on PostgreSQL" "libpq 14 or later" libpq>=14)  # for pipelines
 endblock()
 
-if(QUERN_BUILD_SAMPLES AND QUERN_BUILD_CLUSTER AND QUERN_BUILD_NATS)  # the sample flights reads compressed files
-  pkg_check_modules(ZSTD IMPORTED_TARGET libzstd)
-  find_package(ZLIB QUIET GLOBAL)
-  quern_part_needs(NATS ZSTD_FOUND "the sample on NATS" libzstd)
-  quern_part_needs(NATS ZLIB_FOUND "the sample on NATS" zlib)
-endif()
-
 # Tests and benchmarks that were not asked for wait until all libraries are there.
 foreach(part TESTS BENCH)
   if(part IN_LIST quern_optional_parts)
@@ -172,6 +165,8 @@ if(QUERN_BUILD_TESTS)
     set(GTest_FOUND OFF)
   endif()
   quern_part_needs(TESTS GTest_FOUND "the test suite" "GoogleTest with GoogleMock")
+  find_package(rapidcheck QUIET)
+  quern_part_needs(TESTS rapidcheck_FOUND "the test suite" RapidCheck)
   find_package(Python3 3.15 QUIET COMPONENTS Interpreter)
   quern_part_needs(TESTS Python3_FOUND "the test suite" "Python 3.15")
 endif()

@@ -32,7 +32,7 @@ set(suites runtime examples compile_fail package bench tools/docs)
 if(has_all_parts)
   list(APPEND suites remoting remoting/gossip cluster cluster/channel cluster/simulation datacenter
        service/durable service/http service/admin service/node tools tools/setup python deploy
-       integration compat storm samples samples/shop)
+       integration compat properties storm samples samples/shop)
 endif()
 foreach(suite ${suites})
   add_subdirectory(${suite})

@@ -47,7 +47,7 @@ FENCES = (
           ("remoting/src/asio/", "service/http/src/server/",
            "remoting/include/quern/remoting/asio_", "tests/remoting/asio_bridge_test.cc", "tests/remoting/stream/",
            "tests/remoting/transport/")),
-    Fence("zstd", r"^zstd(_errors)?\.h$", ("samples/", "remoting/src/compression/")),
+    Fence("zstd", r"^zstd(_errors)?\.h$", ("remoting/src/compression/",)),
     Fence("brotli", r"^brotli/", ("remoting/src/compression/",)),
     Fence("snappy", r"^snappy", ("remoting/src/compression/",)),
     Fence("OpenSSL", r"^openssl/",

@@ -146,7 +146,7 @@ class FoldersTest(unittest.TestCase):
 class FencesTest(unittest.TestCase):
     def test_each_library_stays_behind_its_door(self):
         for include, door in (("boost/fiber/all.hpp", "runtime/src/scheduler/a.cc"), ("boost/asio.hpp", "remoting/src/asio/a.cc"),
-                              ("boost/beast/http.hpp", "remoting/src/asio/a.cc"), ("zstd.h", "samples/flights/a.cc"),
+                              ("boost/beast/http.hpp", "remoting/src/asio/a.cc"), ("zstd.h", "remoting/src/compression/a.cc"),
                               ("openssl/ssl.h", "remoting/src/security/a.cc"),
                               ("nats/nats.h", "cluster/providers/nats/src/a.cc")):
             with self.subTest(include):
