@@ -251,6 +251,8 @@ EXCEPTIONS = (
     Exception_("socket", "runtime/providers/postgres/src/local_postgres.cc", "which port can be bound"),
     Exception_("random", "runtime/providers/postgres/src/local_postgres.cc", "a password must not be predictable"),
     Exception_("support", "runtime/providers/postgres/src/local_postgres.h", "a target of its own, for tools and tests"),
+    Exception_("environment", "runtime/support/src/http_client.cc", "OpenSSL's variables name the authorities of the system"),
+    Exception_("socket", "runtime/support/src/http_client.cc", "libcurl would open its socket without SOCK_CLOEXEC"),
     Exception_("thread", "runtime/providers/curl/", "libcurl needs a loop that waits for its sockets"),
     Exception_("throw", "service/durable/src/workflow/replay.cc", "a wait leaves the code of a workflow, to free its fiber"),
     Exception_("thread", "runtime/providers/sqlite/", "blocking calls of the library"),
