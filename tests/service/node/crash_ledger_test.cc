@@ -7,7 +7,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "quarantine/crash_store.h"
 #include "quarantine/trial_board.h"
+#include "quern/cluster/embedded_control_plane.h"
+#include "quern/testing/virtual_time.h"
 
 namespace quern::internal::crash_ledger_test {
 namespace {
@@ -117,6 +120,22 @@ TEST_F(CrashLedgerTest, SuspectsAreListedOneAtATime) {
   EXPECT_EQ(board.Admit(ledger_, "1").size(), 0);
   board.End(first);
   EXPECT_EQ(board.Admit(ledger_, "1").size(), 1);
+}
+
+// A node reads the ledger and then watches it. `quern free` may delete it in between.
+TEST(CrashStoreTest, AWatchReportsThatTheLedgerIsGone) {
+  testing::VirtualTime time;
+  const auto executor = time.NewExecutor();
+  cluster::EmbeddedStore store(*executor, SeededRandom(1));
+  const auto plane = store.Connect("a", *executor);
+  const auto crashes = CrashStoreIn(*plane, "shop", "a");
+  std::vector<std::string> ledgers;
+
+  const auto watch =
+      crashes->WatchLedger([&](const std::string& bytes) { ledgers.push_back(bytes); });
+  time.RunFor(1s);
+
+  EXPECT_THAT(ledgers, ElementsAre(""));
 }
 
 }  // namespace

@@ -32,11 +32,14 @@ class PlaneCrashStore final : public CrashStore {
   std::unique_ptr<cluster::WatchHandle> WatchLedger(
       std::function<void(const std::string&)> on_change) override {
     using Kind = cluster::WatchEvent::Kind;
-    return plane_.Watch(Table::kControl, ledger_key_,
-                        [on_change = std::move(on_change)](const cluster::WatchEvent& event) {
-                          if (event.kind == Kind::kPut) on_change(event.record.value);
-                          if (event.kind == Kind::kDeleted) on_change("");
-                        });
+    // An empty ledger is a deleted record, of which a watch that begins or resumes later reports nothing.
+    const auto on_event = [on_change = std::move(on_change),
+                           exists = false](const cluster::WatchEvent& event) mutable {
+      if (event.kind != Kind::kInitialDone) exists = event.kind == Kind::kPut;
+      if (event.kind == Kind::kPut) on_change(event.record.value);
+      if (event.kind != Kind::kGap && !exists) on_change("");
+    };
+    return plane_.Watch(Table::kControl, ledger_key_, on_event);
   }
 
   StatusOr<std::vector<Record>> ListProcesses() override {
