@@ -26,6 +26,10 @@ Status Missing(std::string_view option, std::string_view why) {
   return absl::InvalidArgumentError(std::string(option) + " is missing: " + std::string(why));
 }
 
+bool ConcernsAllKinds(std::string_view operation) {
+  return operation == "find" || operation == "stop" || operation == "watch";
+}
+
 }  // namespace
 
 std::string PeerIdentity::ToUri() const {
@@ -68,7 +72,7 @@ StatusOr<ClientRule> ClientRule::Parse(std::string_view text) {
                                       words[1] +
                                       "\"; use tell, ask, find, spawn, stop, watch, stream or *");
   }
-  if ((words[1] == "find" || words[1] == "stop" || words[1] == "watch") && words[2] != "*") {
+  if (ConcernsAllKinds(words[1]) && words[2] != "*") {
     return absl::InvalidArgumentError("\"" + std::string(text) + "\": " + words[1] +
                                       " concerns actors of every kind; write \"" + words[0] + " " +
                                       words[1] + " *\"");
@@ -87,9 +91,11 @@ Status CheckClientRules(std::span<const ClientRule> rules, const ClientOperation
   if (wanted.role.empty() || std::ranges::any_of(rules, allows)) return absl::OkStatus();
   const std::string role(wanted.role);
   const std::string action = std::string(wanted.operation) + " " + std::string(wanted.kind);
+  const std::string rule =
+      ConcernsAllKinds(wanted.operation) ? std::string(wanted.operation) + " *" : action;
   return absl::PermissionDeniedError("clients with the role \"" + role + "\" may not " + action +
                                      " here; the node's client_rules would allow it with \"" +
-                                     role + " " + action + "\"");
+                                     role + " " + rule + "\"");
 }
 
 Status SecurityOptions::Validate() const {

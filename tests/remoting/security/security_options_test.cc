@@ -1,3 +1,4 @@
+#include "quern/remoting/internal/client_rule_check.h"
 #include "quern/remoting/security.h"
 
 #include <string>
@@ -60,6 +61,13 @@ TEST(SecurityOptionsTest, OptionsThatDoNotFitAreNamed) {
               HasSubstr("ca_file is missing"));
   EXPECT_THAT(error({.ca_file = "a"}), HasSubstr("certificate_file is missing"));
   EXPECT_THAT(error({.key_file = "k", .insecure = true}), HasSubstr("insecure contradicts"));
+}
+
+TEST(ClientRuleAdviceTest, ARefusalAdvisesARuleThatIsValid) {
+  const Status refused = CheckClientRules({}, {.role = "web", .operation = "find", .kind = "cart"});
+
+  EXPECT_TRUE(std::string(refused.message()).ends_with("with \"web find *\"")) << refused;
+  EXPECT_TRUE(ClientRule::Parse("web find *").ok());
 }
 
 }  // namespace

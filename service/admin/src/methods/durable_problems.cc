@@ -116,7 +116,7 @@ void CheckSchedulesLeft(LocalNode& node, const MetricsSnapshot& metrics, const P
                       ", which a drain does not move; no ticks are sent while ",
                       node.facts.datacenter, " is stopped"),
                "Before you retire the datacenter, set them in another one and cancel them here. "
-               "See docs/operate/datacenters.md.");
+               "See docs/operate/changing-datacenters.md.");
 }
 
 }  // namespace

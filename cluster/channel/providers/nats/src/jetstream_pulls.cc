@@ -188,7 +188,7 @@ void Pulls::DropAll() {
 }
 
 // The server gives nothing to a pull whose inbox has no subscriber (consumer.go, nextWaiting). A
-// wildcard of another client counts as one; docs/use/channels/durable.md says what follows.
+// wildcard of another client counts as one, and a job that it gets returns after its visibility.
 void Pulls::Drop(const PullerPtr& puller) {
   if (open_.erase(puller->inbox) == 0) return;
   const auto [first, last] = kept_.equal_range(puller->key);
