@@ -373,8 +373,8 @@ quern::Status Demo::AdvanceReaders() {
                      readers_[1].AskAsync(SendUpTo{events_max_}, kAskTimeout)};
   for (auto [ask, reader] : std::views::zip(asks, progress_)) {
     auto answer = ask.Await();
-    if (answer.ok()) reader = *std::move(answer);
     if (!answer.ok()) reader.last_error = answer.status().ToString();  // the next poll asks again
+    if (answer.ok()) reader = *std::move(answer);
     if (reader.failed) return absl::AbortedError("a reader has failed: " + reader.last_error);
 
     for (const auto& [airport, location] : reader.airports) {

@@ -7,6 +7,7 @@
 #include <format>
 #include <fstream>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "quern/runtime/utf8_text.h"
@@ -123,7 +124,7 @@ std::string Table::Misfit() const {
   const size_t count = fields_.size();
   const bool too_few = count <= std::ranges::max(positions_);
   const bool too_many =
-      count > width_ && !std::all_of(fields_.begin() + width_, fields_.end(), IsBlank);
+      count > width_ && !std::ranges::all_of(std::span(fields_).subspan(width_), IsBlank);
   if (!too_few && !too_many) return "";
   return std::format("{} field{} instead of {}", count, count == 1 ? "" : "s", width_);
 }
