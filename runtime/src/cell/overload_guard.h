@@ -1,9 +1,20 @@
 // An OverloadGuard refuses asks that an overloaded cell could not answer in time. Without it, each
-// ask would begin just before its deadline, and no answer would arrive. docs/internals/overload.md
-// explains the rules.
+// ask would begin just before its deadline, and no answer would arrive.
 //
 // A cell has a guard only while a queue stands, so other cells never read the clock for it. The guard
 // changes no order: it answers a refused ask with UNAVAILABLE, and the cell drops that ask in its turn.
+//
+// The backlog is the cost of the admitted messages, and the excess is that of the refused asks.
+// Their sum is the wait in a mailbox without a guard. An ask that has arrived is
+//   - admitted if it would be in time without a guard, or if one slow handler explains the delay
+//     and nothing was refused recently;
+//   - refused if it would be late behind the backlog;
+//   - otherwise admitted up to a backlog of 30 to 85 % of the shortest recent timeout. That share
+//     falls with the time that its caller has had (CallerShares), so floods leave room for others.
+//
+// A fixed target for the wait, as in CoDel, would refuse bursts whose callers are willing to wait.
+// Refusing only late asks would keep the queue at the longest timeout, and callers with a shorter
+// one would get nothing.
 //
 // For the turn that consumes the mailbox.
 

@@ -6,6 +6,9 @@
 // a handler is away or parked, the cell is pinned: all its turns run on that worker, one at a time.
 // Signals that could end or replace the object are deferred until no handler is away.
 //
+// A handler that is away does not take the mailbox back, so a write of a State holds messages back
+// explicitly. Sleeps and locks do not, because they may wait for a handler that has yet to begin.
+//
 // Belongs to the worker that the cell is pinned to, except for the asks in flight, which are
 // thread-safe, and FindParked().
 

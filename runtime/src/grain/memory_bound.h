@@ -5,6 +5,9 @@
 // It reads more often as the memory fills. A timer does so while there are grains, and so does an activation
 // that finds the reading old, because the worker of the timer may be held.
 //
+// It uses the kernel's figures. The allocator's statistics miss stacks and other allocators, and
+// mallinfo2() walks the heap under its locks, which stalls all workers.
+//
 // Thread-safe.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_MEMORY_BOUND_H_

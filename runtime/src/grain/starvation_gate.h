@@ -2,6 +2,9 @@
 // come too late. Such asks wait in no mailbox that an OverloadGuard could watch. The expected wait is the
 // number of ready cells, divided by the rate of turns (Little's law).
 //
+// In a cluster the caller's node decides by its own workers, if it hosts the kind, because a host
+// does not know the deadlines of other nodes' asks.
+//
 // Thread-safe; never suspends.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_STARVATION_GATE_H_

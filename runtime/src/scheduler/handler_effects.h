@@ -1,6 +1,10 @@
 // HandlerEffects records what the handler of an ask has done so far. It decides whether the asker may
 // still get UNAVAILABLE (messaging/handler_error.h).
 //
+// A handler passes UNAVAILABLE on if it returns that code after one of its calls has, whatever the
+// text. Asks that are awaited later, pipes and FiberGroups count as effects, because their outcome
+// is not known. A Deferred has the effects of its own handler and of the turn that answers it.
+//
 // The handler's fiber writes it, or a function that the handler has offloaded and waits for. Another
 // handler of the same cell may read it during that wait, so the flags are atomic. They order nothing.
 

@@ -3,6 +3,9 @@
 // of them, or when the handler tells or asks another actor, suspends or ends. A chain costs one
 // exchange on the mailbox's contended word, whatever its length.
 //
+// Without batching, sender and receiver compete for that word, and tells run at about half the
+// speed.
+//
 // A handler that runs for long does not delay held messages: the worker that monitors the others
 // posts them (StalledWorkerMonitor).
 

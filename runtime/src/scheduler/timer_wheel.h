@@ -3,6 +3,9 @@
 // one list operation. An ask does both, and most asks are answered before their node is sorted into
 // a slot.
 //
+// A heap would cost each ask a logarithmic insertion and removal, and a timer thread would need a
+// lock that all workers share.
+//
 // A node fires at the first Advance(now) with due <= now, never earlier. Owner only.
 
 #ifndef QUERN_RUNTIME_SRC_SCHEDULER_TIMER_WHEEL_H_
