@@ -1,5 +1,8 @@
 // A stream whose socket is served by another thread, where a StreamPump reads, writes, encrypts and
 // filters. Its methods and events are on the executor, like those of every stream.
+//
+// A message changes threads once more in each direction. That pays only if there are idle cores,
+// and the executor is busy with encryption, compression or bulk data.
 
 #ifndef QUERN_REMOTING_SRC_ASIO_THREADED_STREAM_H_
 #define QUERN_REMOTING_SRC_ASIO_THREADED_STREAM_H_

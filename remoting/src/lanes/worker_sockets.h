@@ -2,6 +2,9 @@
 // their sockets when it is idle. It forgets a loop when another worker takes that over, or when a wait
 // brings nothing; then it sleeps on its futex again.
 //
+// One epoll_wait() for all idle workers would let the kernel choose the reader. But only a signal
+// could then wake a certain worker, and a suspended handler cannot change its worker.
+//
 // Owner only, except Wake().
 
 #ifndef QUERN_REMOTING_SRC_LANES_WORKER_SOCKETS_H_

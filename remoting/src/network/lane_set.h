@@ -6,6 +6,9 @@
 // that. Other threads leave errands for everything that needs the executor, such as a dial, or the end
 // of a channel.
 //
+// The process id of the peer and the number of the lane choose the set. So all connections of one
+// lane have one reader, and the lanes of one peer are spread over the sets.
+//
 // Hold the lock of env() for all methods, except where noted.
 
 #ifndef QUERN_REMOTING_SRC_NETWORK_LANE_SET_H_

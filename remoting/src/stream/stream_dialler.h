@@ -1,5 +1,8 @@
 // The streams that this node opens. Each takes a pooled link or dials one. If a pooled link turns
 // out to be dead, the open is repeated on a new one. Executor only.
+//
+// No data precede `accept`, so none are repeated. The listener may see the first attempt as a
+// stream without bytes.
 
 #ifndef QUERN_REMOTING_SRC_STREAM_STREAM_DIALLER_H_
 #define QUERN_REMOTING_SRC_STREAM_STREAM_DIALLER_H_

@@ -1,6 +1,11 @@
 // The buffers of one end of a stream, between the program (ByteStream) and the executor (StreamLink).
 // A write takes its credit at once, so queued bytes can always be sent without help from the reader.
 //
+// The pipe never waits: a try has a result or none, and a callback says when to try again. So
+// remoting needs no scheduler, and no other thread holds a buffer of the caller, which makes
+// cancellation safe at any time. Sending from that buffer would save a copy, but each write would
+// wait for the executor.
+//
 // Thread-safe, for one reader and one writer at a time. Whole frames are copied outside the lock.
 
 #ifndef QUERN_REMOTING_SRC_STREAM_STREAM_PIPE_H_

@@ -2,6 +2,9 @@
 // guards them all (docs/internals/channels-local.md). It has the steps that plain calls and Select
 // share; a send begins in send_handle.cc.
 //
+// A lock-free ring would serve one receiver better. But the choice among receivers, the order of
+// waiting senders, closing and Select each need several fields to change in one step.
+//
 // Its ends own it together. Functions that take an Aftermath need the lock; the others take it.
 
 #ifndef QUERN_CHANNEL_SRC_LOCAL_CHANNEL_CORE_H_

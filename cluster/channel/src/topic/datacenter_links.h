@@ -2,6 +2,10 @@
 // each direction (docs/internals/topics.md). A member that is not the bridge points to it, and exports only
 // while it retires. Nothing here ever makes a publisher wait.
 //
+// Any gateway answers a greeting with a pointer to its bridge, so finding a new bridge needs no
+// write to the global control plane. When the receiving bridge changes, the sender repeats what the
+// former one had not acknowledged.
+//
 // Owner only. It does no I/O, and the time is an argument.
 
 #ifndef QUERN_CHANNEL_SRC_TOPIC_DATACENTER_LINKS_H_

@@ -1,6 +1,9 @@
 // The receiving sides of the streams from other members. They pass on each entry once and in order,
 // and hold those that a blocking subscriber cannot take yet.
 //
+// A stream is known by its random id and not by its sender, so a hub that returns as a new member
+// continues without duplicates.
+//
 // Owner only.
 
 #ifndef QUERN_CHANNEL_SRC_TOPIC_IN_STREAMS_H_

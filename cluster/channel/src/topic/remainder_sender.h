@@ -1,6 +1,18 @@
 // A RemainderSender outlives the activation of a SubscriptionGrain. It keeps a halted subscription open
 // until publishers know the next one, and then sends its Remainder there (docs/internals/topics.md).
 //
+// 1. The deactivation halts the feed between two deliveries, and saves a random id for the
+//    Remainder.
+// 2. The next activation subscribes, holds its messages back, and removes the id from the record,
+//    so that no feed accepts the Remainder again after a crash.
+// 3. The sender gets a receipt from that activation, and waits for the publishers (news_time.h) and
+//    for the delivery in flight. It then closes its subscription and sends the Remainder in pages.
+// 4. The next Spool delivers the Remainder first, and skips the numbers that have passed.
+//
+// The sender runs even if the save has failed, because the save may have been applied. It counts
+// its messages as dropped if the next host does not await them, or if later ones have overtaken
+// them.
+//
 // Owner only.
 
 #ifndef QUERN_CHANNEL_SRC_TOPIC_REMAINDER_SENDER_H_

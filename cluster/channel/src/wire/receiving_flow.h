@@ -2,6 +2,9 @@
 // If it cannot take the next value, it begins a new round and ignores all frames of the old one. So
 // "not accepted" is final, and the sender may repeat those values or give them to another receiver.
 //
+// It does not keep refused values: they could stay at a receiver that never reads, and their
+// outcome would be unknown instead of expired.
+//
 // A state machine without I/O. Owner only.
 
 #ifndef QUERN_CHANNEL_SRC_WIRE_RECEIVING_FLOW_H_

@@ -2,6 +2,10 @@
 // receiver's State says what became of them. It repeats a value only if the receiver has declared
 // that it does not have it and never will (go-back-N), so a flow makes no duplicates.
 //
+// Deadlines are stated on the receiver's clock, so that the time in socket buffers counts. The
+// stamps of States give a lower bound of that clock's lead. If the bound is too low, the receiver
+// refuses a value early, and the sender repeats it.
+//
 // A state machine without I/O. Owner only.
 
 #ifndef QUERN_CHANNEL_SRC_WIRE_SENDING_FLOW_H_

@@ -2,6 +2,9 @@
 // comprehensive study of Convergent and Commutative Replicated Data Types", 2011), without I/O. Keys
 // lie in buckets, whose hashes show where two copies differ.
 //
+// One differing key costs a 256th of the map. A deeper tree of hashes would pay only for maps above
+// the limit.
+//
 // Its owner provides the lock.
 
 #ifndef QUERN_GOSSIP_SRC_MAP_REPLICA_H_

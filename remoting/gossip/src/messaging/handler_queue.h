@@ -1,6 +1,9 @@
 // Runs the handlers and callbacks of a program one at a time, in order. One thread is enough until a
 // job waits: that job gives up its turn, and another thread continues with the queue.
 //
+// On the I/O thread, a slow handler would delay probes and a waiting one would deadlock. Parallel
+// handlers would need locks in every program, and fibers would link the runtime.
+//
 // Thread-safe. Callers bound what they post.
 
 #ifndef QUERN_GOSSIP_SRC_MESSAGING_HANDLER_QUEUE_H_

@@ -1,8 +1,10 @@
 // A Sealer encrypts and authenticates the datagrams of one member, and opens those of the others.
-// docs/internals/gossip-transport.md has the format and the reasons for it.
+// proto/README.md has the format and the reasons for it.
 //
 // Without keys it writes the same header, and a checksum instead of the tag. That keeps clusters
 // apart and finds damage, but stops neither forgery nor replay.
+//
+// The session is not derived from the member's id, because a program may give two processes one id.
 //
 // It has no I/O and no clock. It has one owner.
 

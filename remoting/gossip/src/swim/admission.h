@@ -1,6 +1,11 @@
 // Both sides of a join. With a Hello the two members check each other, and change nothing. An
 // exchange of state follows if both agree, so a refused member never appears in a view.
 //
+// The acceptor refuses an incompatible version, and a joiner whose address it cannot dial. If a
+// live member has the joiner's id or name, the acceptor dials that member, and refuses only if it
+// answers. Duplicates that meet when clusters merge pass no such check: two members with one name
+// both stay, and the younger of two processes with one id stops.
+//
 // Executor only.
 
 #ifndef QUERN_GOSSIP_SRC_SWIM_ADMISSION_H_

@@ -1,6 +1,9 @@
 // Looks after tombstones. It joins the addresses of failed members again, with backoff, which heals
 // partitions and finds restarted processes. It removes tombstones when their time is over.
 //
+// The record of a tombstone carries its age, so it expires everywhere at about the same time and is
+// not learned again. A member that has left is never dialled.
+//
 // Executor only.
 
 #ifndef QUERN_GOSSIP_SRC_SWIM_RECONNECTOR_H_

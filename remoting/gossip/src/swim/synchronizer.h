@@ -1,6 +1,9 @@
 // Anti-entropy. Each ack has a hash of its sender's view. If that keeps differing from the own one,
 // the two members compare digests and exchange the records of the buckets that differ.
 //
+// A periodic exchange would cost a TLS handshake per member and period at rest, and would repair a
+// lost rumor only after that period.
+//
 // Executor only.
 
 #ifndef QUERN_GOSSIP_SRC_SWIM_SYNCHRONIZER_H_

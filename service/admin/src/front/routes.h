@@ -1,5 +1,8 @@
 // Answers the HTTP requests of the admin port by their paths. Health checks and files are answered at once,
 // on the thread of the server, so that no slow request delays them.
+//
+// The dashboard polls. WebSockets would save little at one request per second, and would need state
+// per viewer and a defence against other origins.
 
 #ifndef QUERN_ADMIN_SRC_FRONT_ROUTES_H_
 #define QUERN_ADMIN_SRC_FRONT_ROUTES_H_

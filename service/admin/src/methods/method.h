@@ -1,5 +1,8 @@
 // A Method is one rpc of admin.proto: which nodes answer it, how one node does, and how their answers become
 // one. Answers are merged like a tree, first per datacenter, so `reduce` may run several times.
+//
+// To add a method, add its rpc to admin.proto, define a Method, and list it in method.cc. The
+// route, the parameters, the merging of lists and counters, and the paging follow by reflection.
 
 #ifndef QUERN_ADMIN_SRC_METHODS_METHOD_H_
 #define QUERN_ADMIN_SRC_METHODS_METHOD_H_

@@ -1,5 +1,7 @@
 // The rules by which the stored timeline changes (docs/internals/admin.md). Several nodes may report the
 // same news, in any order and more than once. Pure functions.
+//
+// Lost nodes are listed here and not in the view, which is copied with each change of the members.
 
 #ifndef QUERN_ADMIN_SRC_TIMELINE_TIMELINE_RECORD_H_
 #define QUERN_ADMIN_SRC_TIMELINE_TIMELINE_RECORD_H_

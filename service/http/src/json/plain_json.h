@@ -1,5 +1,8 @@
 // Converts the bytes of one type to the JSON of the HTTP port and back (docs/reference/json.md). Messages
 // that protobuf has generated keep protobuf's mapping. Immutable.
+//
+// Protobuf's JSON parser is not used for structs: its errors cannot name a nested field, it knows
+// no enumerators of C++, and it resolves the type at each call.
 
 #ifndef QUERN_HTTP_SRC_JSON_PLAIN_JSON_H_
 #define QUERN_HTTP_SRC_JSON_PLAIN_JSON_H_

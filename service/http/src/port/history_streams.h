@@ -1,6 +1,10 @@
 // The streams of grains' histories on one thread of the HTTP port (docs/internals/http.md). The streams that are
 // at the same event of a grain share one read. A stream gets its next page only when it has written the last
 // one. Used on that thread only, until it has ended.
+//
+// At the end of a history, a stream sends an ask that the grain answers when its next event is
+// stored. A topic as that signal could be lost, and would send each event to every node. Reading
+// the store directly would need polling, and access to it from each datacenter.
 
 #ifndef QUERN_HTTP_SRC_PORT_HISTORY_STREAMS_H_
 #define QUERN_HTTP_SRC_PORT_HISTORY_STREAMS_H_

@@ -1,5 +1,8 @@
 // A grain keeps the stored replies of callers apart by their names. For a caller without a name, the port makes
 // its credentials a part of its idempotency key. A pure function.
+//
+// Without credentials, nothing but the key is the same in each retry, not even the address. So
+// where strangers may call, a key must be long enough to be random.
 
 #ifndef QUERN_HTTP_SRC_PORT_KEY_SCOPE_H_
 #define QUERN_HTTP_SRC_PORT_KEY_SCOPE_H_

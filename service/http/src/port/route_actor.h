@@ -1,4 +1,8 @@
 // Runs the function of a route for one request, as the handler of an actor that ends with it. Thread-safe.
+//
+// A shared reentrant actor would hold other requests back while one sleeps. The function's calls
+// get numbered keys (numbered_keys.h) and not derived ones: those contain the values, and need a
+// stored reply of the sender to refuse a retry with other values. This actor has no record.
 
 #ifndef QUERN_HTTP_SRC_PORT_ROUTE_ACTOR_H_
 #define QUERN_HTTP_SRC_PORT_ROUTE_ACTOR_H_

@@ -1,5 +1,8 @@
 // The subscription to one exposed pattern of topics. Its thread makes the text of each event once, for the
 // streams on all threads of the port. Owner only.
+//
+// It lasts as long as the port, so every node receives all exposed topics. A subscription per
+// stream would reach other nodes only a round of gossip later, and lose its first events.
 
 #ifndef QUERN_HTTP_SRC_PORT_TOPIC_FEED_H_
 #define QUERN_HTTP_SRC_PORT_TOPIC_FEED_H_

@@ -1,5 +1,9 @@
 // One connection of the HTTP server. It reads a request, lets the handler answer, writes the response, and
 // begins again. Its pending operations own it. Used on the thread of its socket only.
+//
+// A client cannot tell whether a request that crosses the close of an idle connection has run. So
+// the connection first writes a 503 or 408, shuts down its side, and discards what still comes. One
+// that is closed to make room gets no response, because its descriptor is needed at once.
 
 #ifndef QUERN_HTTP_SRC_SERVER_HTTP_CONNECTION_H_
 #define QUERN_HTTP_SRC_SERVER_HTTP_CONNECTION_H_

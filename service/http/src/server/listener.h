@@ -1,5 +1,8 @@
 // Accepts the connections of one socket on the first thread of a server, and gives them to all threads in turn.
 // Used on that first thread only, except for connections().
+//
+// A socket per thread with SO_REUSEPORT would let a second process take the port unnoticed, and
+// Unix sockets lack that option.
 
 #ifndef QUERN_HTTP_SRC_SERVER_LISTENER_H_
 #define QUERN_HTTP_SRC_SERVER_LISTENER_H_

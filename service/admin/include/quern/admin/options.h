@@ -15,7 +15,8 @@ struct Options {
   // certificate.
   std::string listen = {};
   // Also listens on an abstract Unix socket, which only this user and root may use. The program `quern`
-  // finds the nodes of a machine by it.
+  // finds the nodes of a machine by it. A socket file would need a folder that all users agree on,
+  // and would remain after a crash.
   bool local_socket = true;
   // Allows requests that change something: ask, tell, drain, down and log levels.
   bool writable = false;
