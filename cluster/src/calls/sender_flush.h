@@ -8,6 +8,9 @@
 // A receiver that has no activation, or does not take the line, is stuck: its tells wait on this node until they
 // run out of time. Only a next activation on this node can begin meanwhile, because its messages would wait behind
 // them. Executor only.
+//
+// Two grains that tell each other may end together. A flush therefore ends at a host that has not
+// yet reported the receiver's end; otherwise each report would wait for the other.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_SENDER_FLUSH_H_
 #define QUERN_CLUSTER_SRC_NODE_SENDER_FLUSH_H_

@@ -1,6 +1,16 @@
 // A LockAgent acts for all callers of one node on one lock. After each event it compares the two records
 // of the lock with what the callers want, and begins the write or the read that is needed next
 // (docs/internals/locks.md). Executor only.
+//
+// A releaser writes the lock, reads the queue and sends a LockOffer; a waiter writes the queue and
+// reads the lock. So one of them sees the other's write. Waiters also poll, in case an offer is
+// lost. They do not watch, because etcd limits streams and a watch in NATS begins with a listing.
+//
+// Busy nodes near the store would win every compare-and-set against a distant one. So a process
+// that keeps losing takes the lock through the queue, queues a barrier for its release, and enters
+// the queue through a third record, the lobby. None of this matters for safety.
+//
+// A damaged record grants nothing. It is not deleted, because its holder may never read it again.
 
 #ifndef QUERN_CLUSTER_SRC_COORDINATION_LOCK_AGENT_H_
 #define QUERN_CLUSTER_SRC_COORDINATION_LOCK_AGENT_H_

@@ -1,6 +1,9 @@
 // A LockEraser deletes the records of locks that are no longer used. It reads them twice, kLockRetireAfter
 // apart, and deletes them by compare-and-set if the lock was free and unchanged. So a process that has seen
 // a grant a moment ago knows that a missing record was lost, and not retired. Executor only.
+//
+// A missing record is first created without a grant, so a Create that is applied late, after a
+// deletion, revives none.
 
 #ifndef QUERN_CLUSTER_SRC_COORDINATION_LOCK_ERASER_H_
 #define QUERN_CLUSTER_SRC_COORDINATION_LOCK_ERASER_H_

@@ -1,6 +1,13 @@
 // The rules by which one process changes the two records of a lock (docs/internals/locks.md). A process
 // adds and removes only its own entries, and removes those of processes that have left the view.
 //
+// A write with an unknown outcome needs no nonce: no other process adds its grants, so any later
+// state of the record shows what became of the write.
+//
+// The first waiter writes its own grant and marks its ticket as served in the lock's record, so a
+// handover needs no write to the queue. A record per waiter, as in ZooKeeper, would need a listing
+// per change, which JetStream answers from all subjects of a bucket.
+//
 // Pure functions.
 
 #ifndef QUERN_CLUSTER_SRC_COORDINATION_LOCK_RULES_H_

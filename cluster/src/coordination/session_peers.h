@@ -2,6 +2,9 @@
 // locks ask about, and ends those that have been silent for the length of their lease by this node's clock.
 // It has no timer for that, so it does nothing while no caller waits.
 //
+// A claim is gone once its session has ended or was replaced. That never becomes false again, so a
+// stale read is safe.
+//
 // Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_COORDINATION_SESSION_PEERS_H_

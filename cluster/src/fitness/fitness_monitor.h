@@ -1,5 +1,9 @@
 // A FitnessMonitor connects the Fitness of a node to its timers, its databases and the other members. It
 // drains the node while that says so. Executor only.
+//
+// The node measures its own pauses, because probes by others cannot tell a pause from a bad link.
+// Only an impaired node asks the others; a field in the leases or the view would load the control
+// plane during a common outage.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_FITNESS_MONITOR_H_
 #define QUERN_CLUSTER_SRC_NODE_FITNESS_MONITOR_H_

@@ -4,6 +4,9 @@
 // other. Members that decide at the same time compute the same choice from the same records.
 //
 // Safety does not depend on it, because a revoked lease runs out like any other.
+//
+// The broken links are in the leases because each change of the view costs work on all members.
+// Dead members are not revoked, because that would restart the count of their silence.
 
 #ifndef QUERN_CLUSTER_SRC_MEMBERSHIP_PARTITION_RESOLVER_H_
 #define QUERN_CLUSTER_SRC_MEMBERSHIP_PARTITION_RESOLVER_H_

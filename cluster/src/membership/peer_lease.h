@@ -1,6 +1,9 @@
 // Holds this process's peer lease. It sends nothing while renewals succeed. When half of the lease has
 // passed without one, it asks all members for acknowledgements, in rounds. A round counts from the moment
 // it began, and is won by a majority in which no member has promised against another.
+//
+// Rounds in healthy times would cost messages in the square of the members, and delay each
+// eviction. Unanimity would let one crash during an outage stop all grains.
 
 #ifndef QUERN_CLUSTER_SRC_MEMBERSHIP_PEER_LEASE_H_
 #define QUERN_CLUSTER_SRC_MEMBERSHIP_PEER_LEASE_H_

@@ -1,5 +1,8 @@
 // Identifies processes by what the kernel says about them, which shows that one has exited without
 // relying on its pid alone.
+//
+// In doubt the lease decides: /proc may belong to another pid namespace, hidepid may hide a
+// process, and a time namespace shifts start times.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_PROCESS_IDENTITY_H_
 #define QUERN_CLUSTER_SRC_NODE_PROCESS_IDENTITY_H_

@@ -1,5 +1,8 @@
 // Tells whether a member ran on this machine. An equal boot id does not show that: clones of one
 // virtual machine share it, and each of them finds that the processes of the others do not exist.
+//
+// Clones that also share their host name and advertised address cannot be told apart. Their nodes
+// cannot dial each other, and evict each other.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_SAME_MACHINE_H_
 #define QUERN_CLUSTER_SRC_NODE_SAME_MACHINE_H_

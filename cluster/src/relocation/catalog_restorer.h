@@ -4,6 +4,9 @@
 // A node does this once for each kind of which it becomes the oldest active host. So it needs no record
 // of its own, which a restore could outdate, and the next host completes the work of one that has crashed.
 //
+// The notes in the stores do not replace the lists, because each crash would then locate the grains
+// of all nodes.
+//
 // Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_RELOCATION_CATALOG_RESTORER_H_

@@ -1,6 +1,10 @@
 // The latest known tenure of each home. Tables only ever merge, and the later tenure wins, so any
 // source and any order of arrival is safe.
 //
+// A term includes a hash of the home's name, so that a node finds a grain's lease from its epoch
+// alone. Two homes with the same hash, holder and generation would share a lease; among 50
+// datacenters, the chance of equal hashes is about one in a million.
+//
 // Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_HOME_TABLE_H_

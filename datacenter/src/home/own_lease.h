@@ -1,5 +1,9 @@
 // Renews the lease of this datacenter on its homes. This keeper gives leases while that is valid.
 // Executor only.
+//
+// The record has the id of the datacenter's own control plane. A cluster with another id takes it
+// only after a lease of silence, and raises the terms. That keeps two clusters with one name apart,
+// and puts the epochs of a rebuilt cluster above the old ones.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_OWN_LEASE_H_
 #define QUERN_DATACENTER_SRC_HOME_OWN_LEASE_H_

@@ -1,6 +1,9 @@
 // One pass over the working copies in the own store, which queues those that were saved under a term.
 // It needs no knowledge of their kinds. A grain whose copy is up to date costs one read in the global
 // control plane, and no write. Executor only.
+//
+// A listing is only a hint. If the own store answers from a replica that lags by more than the
+// lease of a crashed node, a drain can miss that node's last saves.
 
 #ifndef QUERN_DATACENTER_SRC_STATE_RECONCILIATION_H_
 #define QUERN_DATACENTER_SRC_STATE_RECONCILIATION_H_

@@ -1,6 +1,9 @@
 // One connection to a gRPC server, on nghttp2. Each call sends one message and receives any number
 // (grpc/grpc, doc/PROTOCOL-HTTP2.md). It has no timeouts and does not reconnect.
 //
+// The gRPC library would add megabytes of code, threads and a resolver for four methods. etcd's
+// JSON gateway can be switched off, and does not pass on the name in a client's certificate.
+//
 // I/O thread only. No callback runs inside Dial(), Start() or Cancel(), and callbacks may call every
 // method.
 

@@ -1,6 +1,9 @@
 // The CrashRecorder of a node stores its crash and its trials, counts the processes that were lost, and
 // keeps the Quarantine of its System equal to the ledger (docs/internals/quarantine.md).
 //
+// A note in a file would need a folder that the next process shares, and other nodes would crash
+// before they learn of it.
+//
 // Thread-safe. It has a thread of its own, which also works while another one is in a signal handler.
 
 #ifndef QUERN_NODE_SRC_QUARANTINE_CRASH_RECORDER_H_
