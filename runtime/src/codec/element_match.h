@@ -1,6 +1,9 @@
 // Finds out which elements of a container, as a program has changed it, are those that it had read.
 // A struct has no hidden place for the fields that the program lacks, so they find their element by
 // its content. A pure function.
+//
+// Unchanged elements match first, and then those with the same unique first field. The save is
+// refused if an element with unknown fields is missing and a new one may be its changed form.
 
 #ifndef QUERN_RUNTIME_SRC_CODEC_ELEMENT_MATCH_H_
 #define QUERN_RUNTIME_SRC_CODEC_ELEMENT_MATCH_H_

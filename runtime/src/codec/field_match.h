@@ -1,5 +1,14 @@
 // A FieldMatch finds the reader's field for each field of a written struct, or alternative of a variant. It gives no
 // value to another name unless a program declares the rename (docs/internals/layouts.md). Immutable.
+//
+// 1. Fields with equal names match, and so do those whose names either program declares as renamed.
+// 2. If none of those has moved, fields without a name match by position. Another number of them is
+//    a conflict if their types allow an insertion in front, unless a program declares `appended`.
+// 3. A field that is left is unknown to the reader. It is a conflict if the reader has a new field
+//    at its position or of a similar type, unless a program declares the removal. Taking that for a
+//    rename would give the value of a removed field to its successor.
+//
+// A conflict fails only a value that has the field.
 
 #ifndef QUERN_RUNTIME_SRC_CODEC_FIELD_MATCH_H_
 #define QUERN_RUNTIME_SRC_CODEC_FIELD_MATCH_H_

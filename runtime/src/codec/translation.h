@@ -1,6 +1,6 @@
 // A Translation renumbers the fields of an encoded struct from one layout to another, so that the
-// reader of the second can read it by position. docs/internals/layouts.md has the rules by which it
-// matches fields. Immutable.
+// reader of the second can read it by position. field_match.h has the rules by which it matches
+// fields. Immutable.
 
 #ifndef QUERN_RUNTIME_SRC_CODEC_TRANSLATION_H_
 #define QUERN_RUNTIME_SRC_CODEC_TRANSLATION_H_

@@ -4,6 +4,9 @@
 // The caller has chosen the key, or Quern has derived it. A derived key that cannot hold is ignored, and
 // changes nothing that the handler sees. The key of a step goes to a StepReceiver.
 // It lives on the stack of the grain's turn.
+//
+// The reply is stored when the handler returns, and is not taken from SaveThen(). A handler may
+// change it or save again, and a crash would then report half of its work as done.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_KEYED_CALL_H_
 #define QUERN_RUNTIME_SRC_GRAIN_KEYED_CALL_H_

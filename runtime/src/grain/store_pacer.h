@@ -5,6 +5,9 @@
 //   if (pacer.busy()) pacer.Enqueue(Lane::kMessage, grant);   // before the work begins
 //   if (pacer.Enter(..).ok()) { Call(); pacer.Leave(sample); }
 //
+// Leases, producers, queries and projections call their stores directly. Grains whose home can fail
+// over have a second pacer, so that an outage of the global store holds up no others.
+//
 // Thread-safe. While nothing waits, a call at a near store takes no lock.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_STORE_PACER_H_

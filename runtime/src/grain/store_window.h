@@ -1,6 +1,11 @@
 // A StoreWindow is the number of calls that may be in flight at a store. It is a delay-based congestion
 // window: it grows while it limits the calls and their latency is below a target, and shrinks above it.
-// docs/internals/store-pacing.md explains the targets. One thread uses it at a time.
+// One thread uses it at a time.
+//
+// A near store has a fixed target, which leaves room for several batches and for a store that
+// becomes much slower. A far store has a share of the timeout as its target, because distance is no
+// queue. A target relative to the lowest latency would rise without bound when several nodes take
+// each other's queue for distance.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_STORE_WINDOW_H_
 #define QUERN_RUNTIME_SRC_GRAIN_STORE_WINDOW_H_

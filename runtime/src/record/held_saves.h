@@ -2,6 +2,9 @@
 // handlers writes them: one write is under way, and the next one takes the newest snapshot. An OutputGate
 // holds what the grain sends in the meantime.
 //
+// Each save encodes the value. Encoding once per write would be cheaper, but a handler that asks
+// after half of a change would then force that half into the store, or wait for ever.
+//
 // Add() is for the activation's turns; the gate is thread-safe.
 
 #ifndef QUERN_RUNTIME_SRC_RECORD_HELD_SAVES_H_

@@ -1,5 +1,8 @@
 // UnsavedChanges decides whether the end of an activation saves the record (docs/internals/record-parts.md). It
 // notes how the handlers since the last save have ended, and whether a part has changed. Owner only.
+//
+// A change of the value shows in its digest, which is compared with that of the last save. Telling
+// the changes of single handlers apart would cost an encoding per message.
 
 #ifndef QUERN_RUNTIME_SRC_RECORD_UNSAVED_CHANGES_H_
 #define QUERN_RUNTIME_SRC_RECORD_UNSAVED_CHANGES_H_

@@ -1,6 +1,10 @@
 // A JsonRefresh brings the JSON of one kind in one source to the form of this program, a page at a time. It activates
 // only Journals that lack a snapshot. Its place is stored, so the nodes share the work, and a restart continues it.
 //
+// It writes only the JSON of records that still have the revision that it read, so it fences no
+// grain. Saving each grain instead would run the program's code for all inactive ones. A process
+// that still writes another form cancels the refresh, so it ends only when no other version saves.
+//
 // Owner only. Its calls suspend.
 
 #ifndef QUERN_RUNTIME_SRC_UPKEEP_JSON_REFRESH_H_

@@ -9,6 +9,9 @@
 // store would count them as failed and deliver them twice. Until the program has handled another job,
 // the taker then fetches only on demand: one job for each receive that finds the buffer empty. It
 // keeps such a job, or a program that polls rarely would never find one.
+//
+// After the visibility of a job has passed, only an acknowledgement is sent. The server accepts any
+// verdict from an earlier holder, so a late failure would take the job from the present one.
 
 #ifndef QUERN_CHANNEL_SRC_DURABLE_JOB_TAKER_H_
 #define QUERN_CHANNEL_SRC_DURABLE_JOB_TAKER_H_

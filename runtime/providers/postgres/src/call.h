@@ -2,6 +2,10 @@
 // the row keeps the nonce of its last write, so a repetition writes the same again instead of failing.
 //
 // One thread uses it at a time.
+//
+// Only reading the nonce would prove nothing: the first attempt may still land, or be visible
+// without being on a standby. The commit of the repetition waits for the standby, and so covers
+// both.
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CALL_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_CALL_H_

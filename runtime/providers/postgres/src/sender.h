@@ -1,5 +1,10 @@
 // A Sender owns one connection. It sends batches from the queue, one at a time, and answers their calls or
 // queues them again. It runs on a thread of its own.
+//
+// After an error of the server nothing was written, so the batch is halved until the call that
+// causes it is alone. After a broken connection the calls are repeated, and a write then ends only
+// with OK or DEADLINE_EXCEEDED. A slow server keeps its connection beyond the deadlines of the
+// calls.
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_SENDER_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_SENDER_H_

@@ -1,4 +1,8 @@
 // The tables of the store, and the function that changes them (docs/internals/postgres.md).
+//
+// The function looks each row up by itself: a plain join would let the planner scan a small table,
+// and lock rows in the order of its plan. A statement per row would spend most of its time on
+// setup. Functions keep their plans even behind a pooler, where prepared statements may fail.
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_TABLES_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_TABLES_H_

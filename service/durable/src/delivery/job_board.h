@@ -4,6 +4,9 @@
 //   while (auto next = board.Next(now)) Ask(next->worker, next->job);
 //   std::optional<Status> outcome = board.OnAnswer(job, status, later);  // once for each assignment
 //
+// Workers buffer no jobs, which would wait behind a long one while others are idle. The crash of a
+// node uses a try, or a job that crashes its process would take down one node after another.
+//
 // Owner only.
 
 #ifndef QUERN_DURABLE_SRC_DELIVERY_JOB_BOARD_H_

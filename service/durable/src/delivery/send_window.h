@@ -8,6 +8,11 @@
 //
 // One batch is under way at a time, and it begins with the oldest unconfirmed message. So a consumer
 // never sees a gap. Owner only.
+//
+// Several batches under way would at most double the rate, and would need rules for gaps. An
+// exception names no message, so its batch is sent again in parts, down to single messages. Such a
+// failure counts as a try only if an empty batch then succeeds, so a consumer that cannot activate
+// costs no message. After an unknown outcome of parking, only that write is repeated.
 
 #ifndef QUERN_DURABLE_SRC_DELIVERY_SEND_WINDOW_H_
 #define QUERN_DURABLE_SRC_DELIVERY_SEND_WINDOW_H_

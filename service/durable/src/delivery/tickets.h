@@ -1,5 +1,8 @@
 // The numbers by which Marks and their senders retire a stream (docs/internals/delivery.md). Pure
 // functions.
+//
+// The mark of a sender that never closes expires after a week, if the receiver has many. Expiry by
+// age alone would keep a week of short-lived senders in one record.
 
 #ifndef QUERN_DURABLE_SRC_DELIVERY_TICKETS_H_
 #define QUERN_DURABLE_SRC_DELIVERY_TICKETS_H_

@@ -3,6 +3,9 @@
 // number report the kinds of their strays to each other, and store those reports. So a request asks only the places
 // that may have some of its kind, and fails only if one of those cannot answer (docs/internals/schedules.md).
 //
+// If two shards ask each other about one receiver, the first by name answers only when it has
+// finished, and the other looks again (wound-wait).
+//
 // Owner only: the turn of the shard. Nothing suspends.
 
 #ifndef QUERN_DURABLE_SRC_SCHEDULE_LOOKOUT_H_

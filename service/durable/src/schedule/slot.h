@@ -1,4 +1,7 @@
 // A Slot is one schedule in the memory of a ScheduleTable. A value type.
+//
+// After a step of the wall clock, a slot cannot tell which reading was wrong. So it keeps the last
+// tick before the step, and returns behind it if the clock jumps there.
 
 #ifndef QUERN_DURABLE_SRC_SCHEDULE_SLOT_H_
 #define QUERN_DURABLE_SRC_SCHEDULE_SLOT_H_

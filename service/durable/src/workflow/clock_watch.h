@@ -1,6 +1,8 @@
 // The ClockWatch of a System resumes the workflows that began a long wait while its wall clock was ahead, once that
 // clock is set back. Their wake-ups are late by the error of the clock, and an inactive grain checks nothing.
 // It remembers a bounded number of the latest ones. Thread-safe.
+//
+// It does not rewrite due times, because a clock that is behind would then end correct waits early.
 
 #ifndef QUERN_DURABLE_SRC_WORKFLOW_CLOCK_WATCH_H_
 #define QUERN_DURABLE_SRC_WORKFLOW_CLOCK_WATCH_H_

@@ -2,6 +2,9 @@
 // adopt the store, with higher epochs, and refuses a second cluster that runs at the same time
 // (docs/internals/postgres.md). It does not fence: the compare-and-set of each grain does that.
 //
+// A kind that is hosted after the start of its node raises no epochs, because that would end all
+// grains. A program's store that is unavailable at the start is not adopted before the next one.
+//
 // For a single thread. It renews on a thread of its own. All that it refers to must outlive it.
 
 #ifndef QUERN_NODE_SRC_STATE_STORE_STORE_LEASE_H_

@@ -1,5 +1,9 @@
 // Compares a stream with what this store and a StreamWitness know of it, before the stream is used or created.
 //
+// The server's own facts are no evidence. After a kill, its list `lost` also names blocks that were
+// removed rightly (server/filestore.go, recoverFullState), and before 2.15 an edit changes a
+// stream's time of creation.
+//
 // For the client's loop.
 
 #ifndef QUERN_CHANNEL_SRC_JETSTREAM_LOSS_CHECK_H_

@@ -3,6 +3,9 @@
 // sequence and the time of a record at its position. A consumer does not survive such a loss, so the
 // bookmark is compared with the log before each new consumer is made. A saved position has one, too.
 //
+// nats-server 2.15 may not report the records that a filter has skipped after its last match.
+// LogBatch::next then stays before them until the next match, and no record is missed.
+//
 // For the client's loop.
 
 #ifndef QUERN_CHANNEL_SRC_JETSTREAM_READS_H_

@@ -1,4 +1,8 @@
 // The part of StoredMap that does not depend on its types. Users never include this header. Owner only.
+//
+// Edit() returns a plain reference, which the program may use after a save. So the entry is on
+// loan, and each save compares its bytes. A loan lasts while a handler that got the entry runs,
+// while the grain's object may point into it, and while it is among the latest ones.
 
 #ifndef QUERN_RUNTIME_INTERNAL_MAP_PART_H_
 #define QUERN_RUNTIME_INTERNAL_MAP_PART_H_
