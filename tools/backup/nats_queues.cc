@@ -1,4 +1,4 @@
-// Queues and topics on JetStream. docs/internals/durable.md describes their streams.
+// Queues and topics on JetStream. docs/internals/durable-work.md describes their streams.
 
 #include <algorithm>
 #include <map>

@@ -1,5 +1,5 @@
 // `quern migrate --into-region`: moves the global grains of some datacenters to a store of their region
-// (docs/internals/home-state.md). Blocks the thread, and prints progress.
+// (docs/internals/datacenters.md). Blocks the thread, and prints progress.
 
 #ifndef QUERN_TOOLS_BACKUP_REGION_MOVE_H_
 #define QUERN_TOOLS_BACKUP_REGION_MOVE_H_

@@ -1,5 +1,5 @@
 // A holder does not read the record of its lock again, so no wait makes it safe to delete a damaged one. It is
-// replaced by one in which each process is presumed to hold the lock (docs/internals/locks.md).
+// replaced by one in which each process is presumed to hold the lock (docs/internals/cluster.md).
 
 #include "coordination/lock_rules.h"
 #include "quern/cluster/internal/record_classes.h"

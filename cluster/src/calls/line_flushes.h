@@ -1,4 +1,4 @@
-// The flushes of WaitingLines (ARCHITECTURE.md, D16): it sends those of their routes, and passes their
+// The flushes of WaitingLines (docs/internals/cluster.md): it sends those of their routes, and passes their
 // markers on. Hold the lock of the line's shard.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_LINE_FLUSHES_H_

@@ -1,4 +1,4 @@
-// A host whose state store is overloaded refuses to activate more grains (docs/internals/store-pacing.md).
+// A host whose state store is overloaded refuses to activate more grains (docs/internals/stores.md).
 // ParkedLines keeps the calls to those grains in their WaitingLines, and has the grains located again about
 // as fast as searches succeed. Tells wait for as long as the store answers. An ask fails when it has too
 // little time for another attempt.

@@ -1,5 +1,5 @@
 // The marks by which the reply to a forwarded ask bypasses a forwarder that leaves
-// (docs/internals/directory.md#replies). Pure functions.
+// (docs/internals/cluster.md). Pure functions.
 //
 //   forwarder -> host    the ask, with a ticket in its call chain
 //   forwarder -> host    a flush whose body is that ticket; the answer is a secret token

@@ -1,4 +1,4 @@
-// The messages by which nodes keep the order of a sender when a grain moves (ARCHITECTURE.md, D16).
+// The messages by which nodes keep the order of a sender when a grain moves (docs/internals/cluster.md).
 // A flush is an empty ask that follows the earlier messages of a route, on the same lane. Its reply
 // says where they have arrived. Thread-safe.
 

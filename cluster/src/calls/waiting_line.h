@@ -1,5 +1,5 @@
 // The calls that wait on this node for one grain: until it is located, until it has room, or until
-// the routes to its earlier activations are flushed (ARCHITECTURE.md, D16). It decides the order, and
+// the routes to its earlier activations are flushed (docs/internals/cluster.md). It decides the order, and
 // sends nothing itself.
 //
 // A call waits only for the flush of routes whose epoch is above its own rank. So a flush never waits

@@ -1,5 +1,5 @@
 // A new record makes up for a lost one in a count. So the census also has tallies: each is an earlier count, plus the
-// records that processes have created since (docs/internals/stored-records.md). A CreationTally has the creations of
+// records that processes have created since (docs/internals/stores.md). A CreationTally has the creations of
 // one process until they are in the census.
 //
 // For a single thread.

@@ -1,6 +1,6 @@
 // The evidence of a loss may lie with another process. So the processes that use a store are listed in it, as its
 // witnesses. After a start or an interruption, a RollCall is open until they have written what they know into the
-// census (docs/internals/stored-records.md).
+// census (docs/internals/stores.md).
 //
 // Executor only, unless a method says otherwise. The executor must be stopped before it is destroyed.
 

@@ -1,5 +1,5 @@
 // A StateEraser deletes records of grains without a state, in batches that it first names in the census
-// (docs/internals/stored-records.md). So a guard takes no deletion for a loss, and a stale owner does
+// (docs/internals/stores.md). So a guard takes no deletion for a loss, and a stale owner does
 // not put the record back. Any number of erasers may work on one store; they take turns.
 //
 // It gives up while the store reports a loss or keeps failing. The sweep finds those records again.

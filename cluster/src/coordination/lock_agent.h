@@ -1,6 +1,6 @@
 // A LockAgent acts for all callers of one node on one lock. After each event it compares the two records
 // of the lock with what the callers want, and begins the write or the read that is needed next
-// (docs/internals/locks.md). Executor only.
+// (docs/internals/cluster.md). Executor only.
 //
 // A releaser writes the lock, reads the queue and sends a LockOffer; a waiter writes the queue and
 // reads the lock. So one of them sees the other's write. Waiters also poll, in case an offer is

@@ -1,4 +1,4 @@
-// The rules by which one process changes the two records of a lock (docs/internals/locks.md). A process
+// The rules by which one process changes the two records of a lock (docs/internals/cluster.md). A process
 // adds and removes only its own entries, and removes those of processes that have left the view.
 //
 // A write with an unknown outcome needs no nonce: no other process adds its grants, so any later

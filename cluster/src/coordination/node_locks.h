@@ -1,7 +1,7 @@
 // All locks of one node: a LockTable for its cluster, and in a datacenter a second one for the global
 // control plane. A global grant needs two leases, that of the node and that of its session. The first lets
 // the node's own cluster end the session as soon as it has evicted the node; the second lets all other
-// datacenters end it (docs/internals/locks.md).
+// datacenters end it (docs/internals/cluster.md).
 //
 // Executor only.
 

@@ -1,4 +1,4 @@
-// Reads and writes the sessions of processes in the global control plane (docs/internals/locks.md).
+// Reads and writes the sessions of processes in the global control plane (docs/internals/cluster.md).
 //
 // Executor only. No callback runs within a call, or after the destruction of this object.
 

@@ -1,6 +1,6 @@
 // The hosts that still forward messages of an activation that has ended: this one, and those that have
 // announced it to this member as the owner of a partition. A caller that locates the successor flushes
-// these hosts first (ARCHITECTURE.md, D16). A host is forgotten only after this member has flushed it,
+// these hosts first (docs/internals/cluster.md). A host is forgotten only after this member has flushed it,
 // however long its messages wait.
 //
 // Only the first and the last activation of each host are kept. A flush of the first covers all that

@@ -1,4 +1,4 @@
-// A HomeFence keeps the order of tells that are forwarded across the move of a home (ARCHITECTURE.md, D16).
+// A HomeFence keeps the order of tells that are forwarded across the move of a home (docs/internals/cluster.md).
 // Such a tell is either flushed before later ones, or refused.
 //
 // Before a node hands out a location in a new term, it asks the members of the former holders what they

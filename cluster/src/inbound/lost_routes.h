@@ -1,4 +1,4 @@
-// LostRoutes flushes a route whose host does not answer (ARCHITECTURE.md, D16). The messages that this host has
+// LostRoutes flushes a route whose host does not answer (docs/internals/cluster.md). The messages that this host has
 // forwarded may still be on their way to a member, or wait in its line.
 //
 // So the flush waits until each member has closed its connections to that process, which it does when the process

@@ -1,6 +1,6 @@
 // The gossip of a node. It follows the view: it joins members of the view that gossip does not list,
 // and bans those that the view has lost. In return it reports suspicions, which decide nothing
-// (docs/internals/membership.md).
+// (docs/internals/cluster.md).
 //
 // Executor only, except where a method says otherwise.
 

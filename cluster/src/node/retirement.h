@@ -1,5 +1,5 @@
 // Retirement sweeps the control plane for the records of ended grains and free locks that their last owners
-// have left behind (docs/internals/stored-records.md). Only the coordinator does so. Executor only.
+// have left behind (docs/internals/stores.md). Only the coordinator does so. Executor only.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_RETIREMENT_H_
 #define QUERN_CLUSTER_SRC_NODE_RETIREMENT_H_

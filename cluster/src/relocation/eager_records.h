@@ -1,5 +1,5 @@
 // The records in which each process lists its active grains with Relocation::kEager, and the means to
-// read and write them from the executor (docs/internals/directory.md).
+// read and write them from the executor (docs/internals/cluster.md).
 
 #ifndef QUERN_CLUSTER_SRC_RELOCATION_EAGER_RECORDS_H_
 #define QUERN_CLUSTER_SRC_RELOCATION_EAGER_RECORDS_H_

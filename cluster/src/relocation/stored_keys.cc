@@ -15,7 +15,7 @@ constexpr Duration kWholeKindTimeout = std::chrono::seconds(30);
 constexpr Duration kOneRecordTimeout = std::chrono::seconds(1);
 
 // With datacenters, a record remains when its state is cleared, or moves to the global store
-// (docs/internals/home-state.md).
+// (docs/internals/datacenters.md).
 void AddKeyIfItHasState(const StoredState& record, std::vector<std::string>& keys) {
   const auto& marks = record.snapshot.marks;
   if (marks.contains("quern.home.empty") || marks.contains("quern.home.moved")) return;

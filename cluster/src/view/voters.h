@@ -1,4 +1,4 @@
-// The arithmetic of peer leases (docs/internals/peer-lease.md). Pure functions.
+// The arithmetic of peer leases (docs/internals/cluster.md). Pure functions.
 
 #ifndef QUERN_CLUSTER_SRC_VIEW_VOTERS_H_
 #define QUERN_CLUSTER_SRC_VIEW_VOTERS_H_

@@ -1,5 +1,5 @@
 // The record in Table::kState of the global control plane that says where one grain belongs
-// (docs/internals/homes.md). Plain values and pure functions.
+// (docs/internals/datacenters.md). Plain values and pure functions.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_CLAIM_RECORD_H_
 #define QUERN_DATACENTER_SRC_HOME_CLAIM_RECORD_H_

@@ -1,4 +1,4 @@
-// An era is the time between two losses of writes in the global control plane (docs/internals/homes.md). It
+// An era is the time between two losses of writes in the global control plane (docs/internals/datacenters.md). It
 // begins closed, and opens when no lease of the former one can be valid. Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_ERA_H_

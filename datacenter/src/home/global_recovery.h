@@ -1,4 +1,4 @@
-// A keeper's part in the recovery of the global control plane from lost writes (docs/internals/homes.md).
+// A keeper's part in the recovery of the global control plane from lost writes (docs/internals/datacenters.md).
 // Once per renewal it reads the era and the own lease, and compares them with the HomeMemory. After a loss
 // it closes the next era, seals the leases, waits until the old ones have ended and the other datacenters
 // have appeared, and opens the era.

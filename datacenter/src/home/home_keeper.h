@@ -1,4 +1,4 @@
-// The role of the coordinator and its deputy in the home protocol (docs/internals/homes.md). A keeper
+// The role of the coordinator and its deputy in the home protocol (docs/internals/datacenters.md). A keeper
 // renews the datacenter's lease, passes it on to the members that ask, hands homes over, and takes those
 // of lost datacenters. It does not renew while its datacenter cannot serve. Executor only.
 

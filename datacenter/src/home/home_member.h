@@ -1,4 +1,4 @@
-// The role of every node in the home protocol (docs/internals/homes.md). It asks the keepers how long it
+// The role of every node in the home protocol (docs/internals/datacenters.md). It asks the keepers how long it
 // may serve, counts that from when it asked, and ends the grains of homes that move. Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_HOME_HOME_MEMBER_H_

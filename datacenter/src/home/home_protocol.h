@@ -1,4 +1,4 @@
-// One node's part in the protocol by which homes fail over (docs/internals/homes.md). Every node is a
+// One node's part in the protocol by which homes fail over (docs/internals/datacenters.md). Every node is a
 // member. It becomes a keeper, too, when the view says so. Executor only, except for Published().
 
 #ifndef QUERN_DATACENTER_SRC_HOME_HOME_PROTOCOL_H_

@@ -1,4 +1,4 @@
-// Carries erasures to the other datacenters, and takes theirs (docs/internals/erasure.md). Executor only.
+// Carries erasures to the other datacenters, and takes theirs (docs/internals/stores.md). Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_NODE_ERASURE_PORT_H_
 #define QUERN_DATACENTER_SRC_NODE_ERASURE_PORT_H_

@@ -1,5 +1,5 @@
 // A datacenter's note in its own control plane of the global store that it uses, and of the other datacenters'
-// gateways (docs/internals/homes.md). The coordinator keeps it up to date, and CheckGlobalStore() reads it.
+// gateways (docs/internals/datacenters.md). The coordinator keeps it up to date, and CheckGlobalStore() reads it.
 //
 // A store that has lost writes may be a second one, while a silent datacenter still uses the first. So this
 // class also decides whether a recovery may end. Executor only.

@@ -1,5 +1,5 @@
 // Runs the node's TopicBridge: tells it which member is the bridge and where the other datacenters are, and
-// moves its packets (docs/internals/topics.md). Executor only.
+// moves its packets (docs/internals/wire.md). Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_NODE_TOPIC_PORT_H_
 #define QUERN_DATACENTER_SRC_NODE_TOPIC_PORT_H_

@@ -1,5 +1,5 @@
 // A CopyEraser removes the content of the records that one datacenter keeps beside the present one of a
-// global grain (docs/internals/erasure.md). A value type: each step carries a copy of it. Executor only.
+// global grain (docs/internals/stores.md). A value type: each step carries a copy of it. Executor only.
 
 #ifndef QUERN_DATACENTER_SRC_STATE_COPY_ERASER_H_
 #define QUERN_DATACENTER_SRC_STATE_COPY_ERASER_H_

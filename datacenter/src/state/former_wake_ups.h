@@ -1,6 +1,6 @@
 // FormerWakeUps deletes the wake-up that a grain has left in the own store when it became global. That
 // happens just before its first write: by then it has another wake-up or needs none, whatever the global
-// store can keep (docs/internals/home-state.md). Thread-safe.
+// store can keep (docs/internals/datacenters.md). Thread-safe.
 
 #ifndef QUERN_DATACENTER_SRC_STATE_FORMER_WAKE_UPS_H_
 #define QUERN_DATACENTER_SRC_STATE_FORMER_WAKE_UPS_H_

@@ -1,4 +1,4 @@
-// One claim of a grain's state under an epoch with a home term (docs/internals/home-state.md). Each
+// One claim of a grain's state under an epoch with a home term (docs/internals/datacenters.md). Each
 // step is fenced by the epoch, and a later claim repeats or skips the steps of one that has crashed.
 // Executor only.
 

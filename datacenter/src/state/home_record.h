@@ -1,6 +1,6 @@
 // The stored form of a grain's state if its home can fail over: the grain's own snapshot, and a few
 // facts about it in marks whose sources begin with "quern.home.". So every StateStore can hold it.
-// docs/internals/home-state.md has the table of these marks. Pure functions.
+// docs/internals/formats.md has the table of these marks. Pure functions.
 
 #ifndef QUERN_DATACENTER_SRC_STATE_HOME_RECORD_H_
 #define QUERN_DATACENTER_SRC_STATE_HOME_RECORD_H_

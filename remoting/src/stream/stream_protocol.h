@@ -1,5 +1,5 @@
 // The stream protocol at one end of a link, as a state machine without I/O, clock or buffers
-// (docs/internals/streams.md). Used by one owner.
+// (proto/README.md). Used by one owner.
 
 #ifndef QUERN_REMOTING_SRC_STREAM_STREAM_PROTOCOL_H_
 #define QUERN_REMOTING_SRC_STREAM_STREAM_PROTOCOL_H_

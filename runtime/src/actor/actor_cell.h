@@ -1,5 +1,5 @@
 // An ActorCell is the cell of an actor: it starts, stops and restarts the actor, passes messages to
-// its handlers, and carries out what follows a failure (ARCHITECTURE.md, D5). ActorState lists the
+// its handlers, and carries out what follows a failure (docs/internals/runtime.md). ActorState lists the
 // states of its life. All changes of state happen on the actor's own turns.
 
 #ifndef QUERN_RUNTIME_SRC_ACTOR_ACTOR_CELL_H_

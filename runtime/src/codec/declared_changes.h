@@ -1,5 +1,5 @@
 // DeclaredChanges are the renames and removals that a writer and a reader declare for one struct, enum or variant
-// (docs/internals/layouts.md). Both count, so an older program follows the declarations of a newer one. Immutable.
+// (docs/internals/stores.md). Both count, so an older program follows the declarations of a newer one. Immutable.
 
 #ifndef QUERN_RUNTIME_SRC_CODEC_DECLARED_CHANGES_H_
 #define QUERN_RUNTIME_SRC_CODEC_DECLARED_CHANGES_H_

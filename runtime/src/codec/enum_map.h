@@ -1,5 +1,5 @@
 // An EnumMap renumbers the values of an enum from one program to another, by their names
-// (docs/internals/layouts.md). Immutable.
+// (docs/internals/stores.md). Immutable.
 
 #ifndef QUERN_RUNTIME_SRC_CODEC_ENUM_MAP_H_
 #define QUERN_RUNTIME_SRC_CODEC_ENUM_MAP_H_

@@ -1,5 +1,5 @@
 // A FieldMatch finds the reader's field for each field of a written struct, or alternative of a variant. It gives no
-// value to another name unless a program declares the rename (docs/internals/layouts.md). Immutable.
+// value to another name unless a program declares the rename (docs/internals/stores.md). Immutable.
 //
 // 1. Fields with equal names match, and so do those whose names either program declares as renamed.
 // 2. If none of those has moved, fields without a name match by position. Another number of them is

@@ -1,5 +1,5 @@
 // The bytes of a bare number or string do not show its type, and it has no layout. So a WireSort travels beside
-// messages and replies (docs/internals/layouts.md). Thread-safe.
+// messages and replies (docs/internals/stores.md). Thread-safe.
 
 #ifndef QUERN_RUNTIME_SRC_CODEC_WIRE_SORT_H_
 #define QUERN_RUNTIME_SRC_CODEC_WIRE_SORT_H_

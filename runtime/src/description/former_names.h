@@ -1,5 +1,5 @@
 // A KindDescription adds two things to the layout of a stored value: the renames that an earlier Quern has taken for granted,
-// and the names of far enumerators, which it did not store (docs/internals/descriptions.md). Pure functions.
+// and the names of far enumerators, which it did not store (docs/internals/stores.md). Pure functions.
 
 #ifndef QUERN_RUNTIME_SRC_DESCRIPTION_FORMER_NAMES_H_
 #define QUERN_RUNTIME_SRC_DESCRIPTION_FORMER_NAMES_H_

@@ -1,6 +1,6 @@
 // The bytes of a bare integer with its top bit set mean one number with a sign and another without. Within one schema
 // version, one StoredMap or the events of one kind, such values belong to the sign of the first release that can write them. A release with
-// the other sign neither reads nor saves them (docs/internals/descriptions.md). Pure functions.
+// the other sign neither reads nor saves them (docs/internals/stores.md). Pure functions.
 
 #ifndef QUERN_RUNTIME_SRC_DESCRIPTION_STORED_SIGNS_H_
 #define QUERN_RUNTIME_SRC_DESCRIPTION_STORED_SIGNS_H_

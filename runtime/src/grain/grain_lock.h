@@ -1,4 +1,4 @@
-// A GrainLock gives an activation to one transaction at a time (docs/internals/transactions.md). While it is
+// A GrainLock gives an activation to one transaction at a time (docs/internals/stores.md). While it is
 // held, other messages and requests to end wait aside, in their order, and occupy no fiber.
 //
 // For the activation's turn, except for HandlerOf(), which is thread-safe.

@@ -1,5 +1,5 @@
 // A KindRegistration enters this program into the description that one store has of a kind, before the first grain
-// is claimed there (docs/internals/descriptions.md). The callbacks of the store share it.
+// is claimed there (docs/internals/stores.md). The callbacks of the store share it.
 //
 // Thread-safe.
 

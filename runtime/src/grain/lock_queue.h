@@ -1,6 +1,6 @@
 // A LockQueue has the messages that wait for a GrainLock. A transaction that begins again keeps its place among
 // them. One that could not finish by its deadline is refused when it arrives, and so is a plain ask
-// (docs/internals/transactions.md).
+// (docs/internals/stores.md).
 //
 // For the activation's turn.
 

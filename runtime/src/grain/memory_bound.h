@@ -1,4 +1,4 @@
-// A MemoryBound keeps the grains of a System within the memory of its process (docs/internals/memory.md).
+// A MemoryBound keeps the grains of a System within the memory of its process (docs/internals/runtime.md).
 // It reads the memory, passes each reading to its MemoryGate and its Shedder, and returns to the kernel what
 // ended grains have freed.
 //

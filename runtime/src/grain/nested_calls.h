@@ -1,5 +1,5 @@
 // NestedCalls makes the effects of a function happen at most once, although it may run several times under one
-// key (docs/internals/record-parts.md). It derives the keys of the function's calls, and has each call noted in
+// key (docs/internals/stores.md). It derives the keys of the function's calls, and has each call noted in
 // the store before it leaves, as a write-ahead log does. A later run repeats the noted calls, which their
 // receivers deduplicate, and has no other effect until then. If one effect cannot be deduplicated, the note
 // says that no later run may follow.

@@ -1,5 +1,5 @@
 // A ReadTable decides which reads get a kept reply, which share a request, and when a request is sent
-// (docs/internals/local-reads.md). It has no I/O and no clock, and never accesses an Envelope. Owner only.
+// (docs/internals/datacenters.md). It has no I/O and no clock, and never accesses an Envelope. Owner only.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_READ_TABLE_H_
 #define QUERN_RUNTIME_SRC_GRAIN_READ_TABLE_H_

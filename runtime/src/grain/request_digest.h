@@ -2,7 +2,7 @@
 //
 // Equal values can have other bytes, and after a release equal bytes can be another value. So a stored reply has a
 // digest of the value by its names, behind a mark and the sort of the reply. The low bits of its expiry hold a
-// second digest, by which older nodes match it (docs/internals/record-parts.md). A value type.
+// second digest, by which older nodes match it (docs/internals/formats.md). A value type.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_REQUEST_DIGEST_H_
 #define QUERN_RUNTIME_SRC_GRAIN_REQUEST_DIGEST_H_

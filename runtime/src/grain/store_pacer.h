@@ -1,6 +1,6 @@
 // A store that gets more calls than it can serve answers most of them after their timeout. A StorePacer
 // limits what one System has in flight at a store, and gives turns to the work that waits for room:
-// calls, messages whose handlers call the store, activations and ends (docs/internals/store-pacing.md).
+// calls, messages whose handlers call the store, activations and ends (docs/internals/stores.md).
 //
 //   if (pacer.busy()) pacer.Enqueue(Lane::kMessage, grant);   // before the work begins
 //   if (pacer.Enter(..).ok()) { Call(); pacer.Leave(sample); }

@@ -1,5 +1,5 @@
 // A Trial is one step of a grain that is stored before it runs. If the process is killed during the step,
-// the record shows which grain was running (docs/internals/quarantine.md).
+// the record shows which grain was running (docs/internals/cluster.md).
 //
 //   const std::shared_ptr<Trial> trial = Trial::Begin(activation, turn, "Bite");
 //   RunHandler();

@@ -1,7 +1,7 @@
 // UnkeyedCalls watches code that runs again for each retry of a request with an idempotency key, because it
 // has no stored reply. That code may read, and its asks of grains are marked, so that their handlers are watched
 // in the same way. Saves, tells to grains, messages to actors that are no reads, and work that it cannot watch
-// are refused (docs/internals/http.md). Thread-safe.
+// are refused. Thread-safe.
 
 #ifndef QUERN_RUNTIME_SRC_GRAIN_UNKEYED_CALLS_H_
 #define QUERN_RUNTIME_SRC_GRAIN_UNKEYED_CALLS_H_

@@ -1,5 +1,5 @@
 // A NameGrain is the name of a named actor. Its activation owns the actor, so the directory places
-// the actor, and epochs and the lease fence it (docs/internals/named-actors.md).
+// the actor, and epochs and the lease fence it (docs/internals/cluster.md).
 //
 // The name is taken while the record exists, or while a pinned actor runs, which has none. The keeper
 // has the name before the record is written and until it is cleared, so a crash at any point leaves no

@@ -1,5 +1,5 @@
 // Remembers the highest epoch seen of each grain, so that messages from superseded activations are
-// rejected (ARCHITECTURE.md, D15).
+// rejected (docs/internals/runtime.md).
 //
 //   EpochGuard guard;
 //   guard.Raise(id, epoch);                        // this activation is the newest known

@@ -1,4 +1,4 @@
-// The times until which this node may run the grains of each home (ARCHITECTURE.md, D19). A home is
+// The times until which this node may run the grains of each home (docs/internals/datacenters.md). A home is
 // known here only by its term, which is the first field of its grains' epochs.
 //
 //   homes.Require();

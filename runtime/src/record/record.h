@@ -1,5 +1,5 @@
 // A Record is all that one grain stores: a value and parts, which are written in one fenced commit
-// (docs/internals/record-parts.md). State and Journal are its facades. The grain owns it. Owner only.
+// (docs/internals/stores.md). State and Journal are its facades. The grain owns it. Owner only.
 //
 // A save collects the value and the changes of all parts at once. Then it waits for the front of the
 // WriteQueue, applies them to the RecordImage, and writes that image. So a part can also commit alone, and
@@ -89,7 +89,7 @@ class Record {
   // Returns true if the grain needs no further wake-up.
   StatusOr<bool> OnWake(const WakeState& wake);
 
-  // Removes the content of the value and of all parts (docs/internals/erasure.md). From then on only the
+  // Removes the content of the value and of all parts (docs/internals/stores.md). From then on only the
   // handler of `eraser` may save, unless that is null. Fails as State::Save() does. Suspends.
   Status Erase(const Envelope* eraser);
   // Returns true if the store has events of the grain, even deleted ones. It must have a history. Suspends.

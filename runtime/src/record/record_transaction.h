@@ -1,4 +1,4 @@
-// A RecordTransaction is the share of one record in a transaction (docs/internals/transactions.md). It closes
+// A RecordTransaction is the share of one record in a transaction (docs/internals/stores.md). It closes
 // the output gate, and defers the saves until Prepare(), so that an abort has only memory to restore. A write
 // that is made by then, or by a Clear(), is staged instead of stored. Owner only.
 

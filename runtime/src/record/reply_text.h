@@ -1,5 +1,5 @@
 // Reads and writes the text in which a record has its latest replies: entries that each end with a comma
-// (docs/internals/record-parts.md). Pure functions.
+// (docs/internals/formats.md). Pure functions.
 
 #ifndef QUERN_RUNTIME_SRC_RECORD_REPLY_TEXT_H_
 #define QUERN_RUNTIME_SRC_RECORD_REPLY_TEXT_H_

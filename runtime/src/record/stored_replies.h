@@ -1,6 +1,6 @@
 // The replies that a grain keeps for idempotency keys, and the calls with a key that run now. The latest
 // replies are one text in the record. A store with rows gets the others, and they leave memory
-// (docs/internals/record-parts.md). Owner only.
+// (docs/internals/stores.md). Owner only.
 //
 // Without rows, a full grain refuses new keys: a key that it forgot early could run again.
 

@@ -1,4 +1,4 @@
-// UnsavedChanges decides whether the end of an activation saves the record (docs/internals/record-parts.md). It
+// UnsavedChanges decides whether the end of an activation saves the record (docs/internals/stores.md). It
 // notes how the handlers since the last save have ended, and whether a part has changed. Owner only.
 //
 // A change of the value shows in its digest, which is compared with that of the last save. Telling

@@ -1,5 +1,5 @@
 // An OutputGate holds what a grain sends until the saves that came before it are confirmed, as the gate
-// of that name in Cloudflare's Durable Objects does (docs/internals/held-saves.md).
+// of that name in Cloudflare's Durable Objects does (docs/internals/stores.md).
 //
 //   const uint64_t save = gate.Close();                 // the grain has begun a save
 //   gate.Pass([](const Status& saved) { ... });         // runs after that save

@@ -1,4 +1,4 @@
-// One worker thread. It runs the turns of cells on fibers of its own (ARCHITECTURE.md, D1 and D2):
+// One worker thread. It runs the turns of cells on fibers of its own (docs/internals/runtime.md):
 //
 //   TurnLoop      takes cells from the RunQueue and runs their turns
 //   RunnerPool    the fibers that do so; Admission decides while these run short

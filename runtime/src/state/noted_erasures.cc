@@ -12,7 +12,7 @@
 namespace quern::internal {
 namespace {
 
-// The module of datacenters writes these kinds and marks (docs/internals/home-state.md).
+// The module of datacenters writes these kinds and marks (docs/internals/datacenters.md).
 constexpr std::string_view kWorkingCopyKinds = "quern.mirror.";
 constexpr std::string_view kErasureNoteKinds = "quern.mirror.erased.";
 constexpr std::string_view kMarkOfCopy = "quern.home.id:";

@@ -1,6 +1,6 @@
 // NotedErasures are all erasures that the target of an import or a restore knows: the ErasedStates, and those that the
 // store of a datacenter has noted. The erased record of such a grain may be in another store
-// (docs/internals/erasure.md). For a single thread.
+// (docs/internals/stores.md). For a single thread.
 
 #ifndef QUERN_RUNTIME_SRC_STATE_NOTED_ERASURES_H_
 #define QUERN_RUNTIME_SRC_STATE_NOTED_ERASURES_H_

@@ -6,7 +6,7 @@
 
 namespace quern::internal {
 
-// These have the first fields of a page of schedules and of its entries (docs/internals/schedules.md).
+// These have the first fields of a page of schedules and of its entries (docs/internals/durable-work.md).
 struct IdOfSchedule {
   std::string kind = {};
   std::string key = {};

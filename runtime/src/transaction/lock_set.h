@@ -1,5 +1,5 @@
 // A LockSet is the side of a transaction that talks to its grains and to their store
-// (docs/internals/transactions.md). Its functions fail as Transact() does, and suspend or block. One fiber or
+// (docs/internals/stores.md). Its functions fail as Transact() does, and suspend or block. One fiber or
 // thread uses it at a time.
 
 #ifndef QUERN_RUNTIME_SRC_TRANSACTION_LOCK_SET_H_

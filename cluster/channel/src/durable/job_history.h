@@ -1,5 +1,5 @@
 // A JobHistory is what a job has been through before it was replaced by a copy. A store counts every
-// delivery, so only a copy makes a delivery free (docs/internals/durable.md). The history is the id
+// delivery, so only a copy makes a delivery free (docs/internals/durable-work.md). The history is the id
 // of that copy: every store keeps it, and programs that do not know it ignore it.
 //
 // Plain values.

@@ -1,5 +1,5 @@
 // A ChannelCore is one channel in this process: its ends, its waiting values, and the one lock that
-// guards them all (docs/internals/channels-local.md). It has the steps that plain calls and Select
+// guards them all (docs/internals/wire.md). It has the steps that plain calls and Select
 // share; a send begins in send_handle.cc.
 //
 // A lock-free ring would serve one receiver better. But the choice among receivers, the order of

@@ -1,4 +1,4 @@
-// A BridgeShift follows one member through a change of the bridge (docs/internals/topics.md):
+// A BridgeShift follows one member through a change of the bridge (docs/internals/wire.md):
 //
 //   the former   retires: exports ... sees the next one, and kNewsTime later completes its streams
 //   the next     learns the foreign interests, announces them ... holds its streams until then

@@ -1,5 +1,5 @@
 // The links of a bridge to the bridges of other datacenters: what each side subscribes to, and one stream in
-// each direction (docs/internals/topics.md). A member that is not the bridge points to it, and exports only
+// each direction (docs/internals/wire.md). A member that is not the bridge points to it, and exports only
 // while it retires. Nothing here ever makes a publisher wait.
 //
 // Any gateway answers a greeting with a pointer to its bridge, so finding a new bridge needs no

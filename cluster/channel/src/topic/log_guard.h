@@ -1,5 +1,5 @@
 // The LogGuard lets the publishers of a hub wait before the store has to refuse them for unread
-// messages (docs/internals/durable.md). A survey of the named subscriptions gives the highest sequence that may
+// messages (docs/internals/durable-work.md). A survey of the named subscriptions gives the highest sequence that may
 // be written, so most publishes need no further call of the store.
 //
 // Thread-safe. Callbacks of the store share it.

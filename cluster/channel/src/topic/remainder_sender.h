@@ -1,5 +1,5 @@
 // A RemainderSender outlives the activation of a SubscriptionGrain. It keeps a halted subscription open
-// until publishers know the next one, and then sends its Remainder there (docs/internals/topics.md).
+// until publishers know the next one, and then sends its Remainder there.
 //
 // 1. The deactivation halts the feed between two deliveries, and saves a random id for the
 //    Remainder.

@@ -1,5 +1,5 @@
 // A Spool stands in front of the buffer of a stored plain subscription, and joins the messages of its
-// successive hosts into one sequence (docs/internals/topics.md). It holds messages back while it awaits
+// successive hosts into one sequence (docs/internals/wire.md). It holds messages back while it awaits
 // the Remainders of former feeds, and after Leave(). In between it drops duplicates and passes the rest on.
 //
 // Thread-safe. Nothing waits. Its lock is taken after that of the Broker.

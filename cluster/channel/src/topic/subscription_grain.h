@@ -1,6 +1,6 @@
 // A SubscriptionGrain stores the subscriptions that one grain has made for itself, and runs their feeds.
 // It has the key of that grain. The cluster keeps it running as it does a named actor, so the subscriber
-// may become idle, move or crash (docs/internals/topics.md).
+// may become idle, move or crash (docs/internals/wire.md).
 
 #ifndef QUERN_CHANNEL_SRC_TOPIC_SUBSCRIPTION_GRAIN_H_
 #define QUERN_CHANNEL_SRC_TOPIC_SUBSCRIPTION_GRAIN_H_

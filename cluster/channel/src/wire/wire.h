@@ -1,5 +1,5 @@
 // A Wire connects the ends of named channels in this process with those in the other members of one
-// gossip cluster (docs/internals/channels.md). It runs on the executor of the Gossip. Without ends it
+// gossip cluster (docs/internals/wire.md). It runs on the executor of the Gossip. Without ends it
 // has no timer and sends nothing.
 //
 // Thread-safe; no function waits. It may outlive its Gossip.

@@ -1,4 +1,4 @@
-// The control plane: versioned records with compare-and-set (ARCHITECTURE.md, D12). Everything that
+// The control plane: versioned records with compare-and-set (docs/internals/cluster.md). Everything that
 // several nodes may contend for (ownership, leadership, leases) is decided by Create, Update and
 // Delete. Reads, lists and watches are hints and never decide anything.
 //

@@ -19,7 +19,7 @@
 // fail with FAILED_PRECONDITION, while running activations continue.
 //
 // Retire() deletes a record a moment later. The census names each deletion, so a stale owner that
-// misses its record is refused instead (docs/internals/stored-records.md).
+// misses its record is refused instead (docs/internals/stores.md).
 //
 // Thread-safe. Callbacks run on the plane's thread or on the executor. Both must outlive the store.
 // Destroying the store answers outstanding operations with CANCELLED, at the latest when the plane

@@ -1,5 +1,5 @@
 // The grain directory: finds and places grains without a control plane write per grain
-// (ARCHITECTURE.md, D14). Each member has one GrainDirectory, which has three roles:
+// (docs/internals/cluster.md). Each member has one GrainDirectory, which has three roles:
 //
 //   owner   Owns the partitions that the view assigns to this member. Knows the activation of each
 //           grain there, places new ones and assigns their epochs; no other member does.

@@ -1,5 +1,5 @@
 // The membership of one process in a cluster: joins the view, renews the lease, fences itself when
-// the lease cannot be renewed, and evicts members that are gone (ARCHITECTURE.md, D11-D13).
+// the lease cannot be renewed, and evicts members that are gone (docs/internals/cluster.md).
 //
 //   Membership membership(options, records, leases, executor, clock, random, logger, &port,
 //                         &observer);
@@ -29,7 +29,7 @@
 //     holder wrote into the view.
 //   - A process that cannot renew continues to serve while a majority of its view acknowledges it,
 //     for `outage_max` at most. So a silent member is removed from the view only after half of the
-//     members have promised not to acknowledge it (docs/internals/peer-lease.md).
+//     members have promised not to acknowledge it (docs/internals/cluster.md).
 //
 // No I/O of its own. Every method and callback runs on one executor, to which callbacks of the
 // control planes are posted. Destroying the object stops it; nothing is called afterwards.

@@ -1,5 +1,5 @@
 // A missing record means that a grain is new, or that the store has lost it. A StoreGuard tells the two
-// apart for one control plane that holds grain state (docs/internals/stored-records.md).
+// apart for one control plane that holds grain state (docs/internals/stores.md).
 //
 // It keeps the census: a record with the id of the store and the number of its states, which falls
 // only by a deletion that it names. If the store contradicts the census, or what this process knows of it, the guard writes the loss

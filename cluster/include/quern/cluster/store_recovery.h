@@ -1,5 +1,5 @@
 // Gives a control plane that has lost acknowledged writes a new incarnation, so that its cluster
-// continues without a restart (docs/internals/control-planes.md). A process runs it before it joins
+// continues without a restart (docs/internals/cluster.md). A process runs it before it joins
 // again:
 //
 //   StoreRecovery recovery(plane, executor, {.cluster = "shop", .former = former_store});

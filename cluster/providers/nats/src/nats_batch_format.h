@@ -1,4 +1,4 @@
-// The undo journal of an atomic batch on a stream without replicas (docs/internals/transactions.md). Such a batch has
+// The undo journal of an atomic batch on a stream without replicas (docs/internals/stores.md). Such a batch has
 // these messages in this order:
 //
 //   parts    The former values of its records. The first part is the head.

@@ -1,5 +1,5 @@
 // The StateStore of a node in one of several datacenters. It keeps the state of each grain where the
-// next holder of the grain's home will find it (docs/internals/home-state.md). A ClusterNode makes
+// next holder of the grain's home will find it (docs/internals/datacenters.md). A ClusterNode makes
 // its own.
 //
 //   quern::datacenter::HomeStateStore store(

@@ -1,5 +1,5 @@
 // Reliable broadcast to all members: direct in small clusters, and by Plumtree (Leitão, Pereira and
-// Rodrigues, "Epidemic Broadcast Trees", 2007) in larger ones (docs/internals/gossip.md).
+// Rodrigues, "Epidemic Broadcast Trees", 2007) in larger ones (docs/internals/wire.md).
 //
 // Every other member receives each message once, in the order in which its origin sent them. A
 // member gets no messages from before it joined. A member that is cut off for longer than

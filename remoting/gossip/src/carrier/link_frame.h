@@ -1,4 +1,4 @@
-// The frames that the carrier sends on a link (docs/internals/gossip-transport.md). They have no I/O,
+// The frames that the carrier sends on a link (proto/README.md). They have no I/O,
 // and each object has one owner.
 
 #ifndef QUERN_GOSSIP_SRC_CARRIER_LINK_FRAME_H_

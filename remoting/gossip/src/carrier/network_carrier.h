@@ -1,6 +1,6 @@
 // The Carrier on real networks. Small packets are sealed datagrams. Everything else travels on links
 // of a remoting::Network, which are opened on demand and closed when they are idle
-// (docs/internals/gossip-transport.md).
+// (docs/internals/wire.md).
 //
 // Executor only, and so is the destructor.
 

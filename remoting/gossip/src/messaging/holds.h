@@ -1,5 +1,5 @@
 // The holds that slow recipients have put on this member's reliable messages, each for one type
-// (docs/internals/gossip-messaging.md). A hold ends by itself unless its recipient renews it.
+// (docs/internals/wire.md). A hold ends by itself unless its recipient renews it.
 //
 // Thread-safe.
 

@@ -1,5 +1,5 @@
 // The membership of one node: SWIM (Das, Gupta and Motivala, 2002) with the Lifeguard extensions
-// (Dadgar, Phillips and Currey, 2018), as a state machine on a Carrier (docs/internals/gossip.md).
+// (Dadgar, Phillips and Currey, 2018), as a state machine on a Carrier (docs/internals/wire.md).
 //
 // Executor only, and so is the destructor. No callback runs inside a method, or after the
 // destructor. A callback may call any method, but must not destroy the Membership.

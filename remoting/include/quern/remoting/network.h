@@ -217,7 +217,7 @@ class NetworkHandler {
   virtual Status AdmitPeer(const NodeIdentity& peer) = 0;
 };
 
-// The result of Network::Probe(), which proves the exit of a process (ARCHITECTURE.md, D13).
+// The result of Network::Probe(), which proves the exit of a process (docs/internals/cluster.md).
 enum class ProbeResult : uint8_t {
   kRefused,       // no process listens there
   kOtherProcess,  // a handshake completed with another process

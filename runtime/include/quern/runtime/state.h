@@ -1,6 +1,6 @@
 // State<T> is the persistent state of a grain: one value, saved by compare-and-set under the epoch
 // of the activation. Stale owners are fenced: a node that resumes after another one has taken over
-// the grain cannot write (ARCHITECTURE.md, D15).
+// the grain cannot write (docs/internals/runtime.md).
 //
 //   struct Counter : quern::Grain<CounterApi> {
 //     quern::State<Tally> tally{this};

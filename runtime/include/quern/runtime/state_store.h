@@ -1,5 +1,5 @@
 // A StateStore keeps the state of grains, and fences stale owners. It has three operations; each is
-// one compare-and-set that carries the epoch of the activation (ARCHITECTURE.md, D15). Users reach
+// one compare-and-set that carries the epoch of the activation (docs/internals/runtime.md). Users reach
 // it through State<T>.
 //
 //   store.Claim(id, epoch, 5s, [&store](quern::StatusOr<quern::ClaimedState> claimed) {

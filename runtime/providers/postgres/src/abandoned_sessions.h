@@ -1,6 +1,6 @@
 // A server process that waits for a standby or a lock does not notice that its socket is closed, and a pooler
 // forwards a cancel request only while its client is connected. So AbandonedSessions keeps a connection that was
-// given up, and cancels its statement until that has ended (docs/internals/postgres.md).
+// given up, and cancels its statement until that has ended (docs/internals/stores.md).
 //
 // Thread-safe. Its thread starts with the first such connection.
 

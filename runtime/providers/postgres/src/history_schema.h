@@ -1,4 +1,4 @@
-// The tables of events, offsets and JSON, and their functions (docs/internals/history.md). They stand beside
+// The tables of events, offsets and JSON, and their functions (docs/internals/formats.md). They stand beside
 // those of tables.h, whose format they do not change.
 //
 // Positions are given before a read, to the committed events. Transaction ids would order them too,

@@ -1,4 +1,4 @@
-// Builds the indexes on the JSON of a kind, as partial indexes of grain_json (docs/internals/postgres.md).
+// Builds the indexes on the JSON of a kind, as partial indexes of grain_json (docs/internals/stores.md).
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_JSON_INDEXES_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_JSON_INDEXES_H_

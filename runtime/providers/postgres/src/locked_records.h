@@ -1,6 +1,6 @@
 // A batch that meets a lock of another session occupies its connection for a second. After that has happened,
 // senders look for locks before each batch, and set the affected calls aside. LockedRecords says for how long
-// they do so, and remembers the grains (docs/internals/postgres.md). Thread-safe.
+// they do so, and remembers the grains (docs/internals/stores.md). Thread-safe.
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_LOCKED_RECORDS_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_LOCKED_RECORDS_H_

@@ -1,5 +1,5 @@
 // Brings the tables and functions of a schema up to date, by an ordered list of scripts
-// (docs/internals/postgres.md). Any number of processes may do so at once. It blocks the thread.
+// (docs/internals/formats.md). Any number of processes may do so at once. It blocks the thread.
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_MIGRATIONS_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_MIGRATIONS_H_

@@ -1,6 +1,6 @@
 // A patch is the difference between two versions of a large value (delta encoding). The server rewrites all of
 // a column that changes, and none of one that stays. So such a save leaves `data` as it is, and puts its patch in
-// front of `marks` (docs/internals/postgres.md). Pure functions.
+// front of `marks` (docs/internals/formats.md). Pure functions.
 
 #ifndef QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_PATCH_H_
 #define QUERN_RUNTIME_PROVIDERS_POSTGRES_SRC_PATCH_H_

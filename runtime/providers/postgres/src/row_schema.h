@@ -1,4 +1,4 @@
-// The tables of rows and wake-ups, and the functions of a cluster that keeps them (docs/internals/postgres.md).
+// The tables of rows and wake-ups, and the functions of a cluster that keeps them (docs/internals/formats.md).
 //
 // Wake-ups have a table of their own. An indexed column of grain_state would need the table's
 // owner, and each change would add an entry to its primary key.

@@ -1,4 +1,4 @@
-// The tables of the store, and the function that changes them (docs/internals/postgres.md).
+// The tables of the store, and the function that changes them (docs/internals/formats.md).
 //
 // The function looks each row up by itself: a plain join would let the planner scan a small table,
 // and lock rows in the order of its plan. A statement per row would spend most of its time on

@@ -1,4 +1,4 @@
-// The events, offsets and JSON in a state file (docs/internals/history.md). Each operation is one step inside
+// The events, offsets and JSON in a state file (docs/internals/stores.md). Each operation is one step inside
 // a transaction of the caller, which must roll back after an error. The tables are created at their first
 // use, so a file without histories stays as it is.
 //

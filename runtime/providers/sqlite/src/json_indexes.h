@@ -1,4 +1,4 @@
-// The indexes on the JSON of a state file (docs/internals/descriptions.md). CREATE INDEX would hold the only writer
+// The indexes on the JSON of a state file (docs/internals/stores.md). CREATE INDEX would hold the only writer
 // until it has read all rows. So each index is a table that is filled in slices. Triggers keep it, also while an
 // older program uses the file.
 //

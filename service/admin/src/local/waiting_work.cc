@@ -26,7 +26,7 @@
 
 namespace quern::admin {
 
-// The first field of a page of schedules (docs/internals/schedules.md).
+// The first field of a page of schedules (docs/internals/durable-work.md).
 struct SchedulePageHead {
   std::vector<std::string> entries = {};
 };

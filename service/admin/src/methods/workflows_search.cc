@@ -39,7 +39,7 @@ struct SearchPlace {
 };
 
 // With datacenters, a record remains when its state is cleared, or moves to the global store
-// (docs/internals/home-state.md).
+// (docs/internals/datacenters.md).
 bool IsRemainder(const StoredState& state) {
   const auto& marks = state.snapshot.marks;
   return marks.contains("quern.home.empty") || marks.contains("quern.home.moved");

@@ -1,4 +1,4 @@
-// The rules by which the stored timeline changes (docs/internals/admin.md). Several nodes may report the
+// The rules by which the stored timeline changes (docs/internals/wire.md). Several nodes may report the
 // same news, in any order and more than once. Pure functions.
 //
 // Lost nodes are listed here and not in the view, which is copied with each change of the members.

@@ -1,6 +1,6 @@
 // A BatchPace is the congestion control for all senders of one System to one consumer. From the times of
 // the answers it chooses how many batches are under way, and how many messages each has
-// (docs/internals/delivery.md).
+// (docs/internals/durable-work.md).
 //
 //   if (under_way < pace.slots()) Ask(window.Extend((trip = pace.Begin(sender, now)).messages_max));
 //   pace.End(trip, sender, messages, answer, later);  // or Drop(), once for each trip

@@ -1,5 +1,5 @@
 // A JobBoard is work pulling as a state machine without I/O: it knows jobs and workers by number, and
-// says which worker gets which job (docs/internals/delivery.md).
+// says which worker gets which job (docs/internals/durable-work.md).
 //
 //   while (auto next = board.Next(now)) Ask(next->worker, next->job);
 //   std::optional<Status> outcome = board.OnAnswer(job, status, later);  // once for each assignment

@@ -1,6 +1,6 @@
 // An OwnerWakeUp says when a durable producer has to store the wake-up entry of the grain that has opened
 // it, and keeps that entry while the queue has messages. The rules are those of an outbox
-// (docs/internals/schedules.md). Thread-safe.
+// (docs/internals/durable-work.md). Thread-safe.
 
 #ifndef QUERN_DURABLE_SRC_DELIVERY_OWNER_WAKE_UP_H_
 #define QUERN_DURABLE_SRC_DELIVERY_OWNER_WAKE_UP_H_

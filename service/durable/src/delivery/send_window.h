@@ -1,6 +1,6 @@
 // A SendWindow is the sending side of reliable delivery as a state machine without I/O: it numbers
 // messages, keeps them until they are confirmed, and says which batch to send when
-// (docs/internals/delivery.md).
+// (docs/internals/durable-work.md).
 //
 //   window.Release(window.Push(bytes));  // a durable owner saves Record() between the two calls
 //   if (auto parcel = window.Next(now)) Ask(*parcel);

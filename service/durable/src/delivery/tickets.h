@@ -1,4 +1,4 @@
-// The numbers by which Marks and their senders retire a stream (docs/internals/delivery.md). Pure
+// The numbers by which Marks and their senders retire a stream (docs/internals/durable-work.md). Pure
 // functions.
 //
 // The mark of a sender that never closes expires after a week, if the receiver has many. Expiry by

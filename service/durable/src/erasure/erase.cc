@@ -1,4 +1,4 @@
-// Implements Erase() (docs/internals/erasure.md).
+// Implements Erase() (docs/internals/stores.md).
 
 #include "quern/erase.h"
 

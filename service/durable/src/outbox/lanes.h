@@ -9,7 +9,7 @@
 //
 // A record of another Era may lack saves whose messages have arrived. Its messages are *inherited*:
 // they keep their stream and numbers, and new ones wait behind them in a new stream
-// (docs/internals/schedules.md).
+// (docs/internals/durable-work.md).
 //
 // Owner only.
 

@@ -1,5 +1,5 @@
 // Decides whether the stored JSON of a kind can answer a query, and has it refreshed if it is outdated
-// (docs/internals/descriptions.md).
+// (docs/internals/stores.md).
 //
 // For a single thread. Await() suspends a handler, or blocks a plain thread.
 

@@ -1,6 +1,6 @@
 // A PageSearch finds the rows of one page of a query. Stored JSON has U+FFFD for a zero byte or one that is not
 // UTF-8, and clamps far times, so a store may misplace such a state or leave it out. The search judges those states by
-// their decoded values (docs/internals/history.md).
+// their decoded values (docs/internals/stores.md).
 //
 // For a single fiber or thread, which Run() suspends.
 

@@ -1,4 +1,4 @@
-// A projector is the actor that runs one projection in one source (docs/internals/history.md).
+// A projector is the actor that runs one projection in one source (docs/internals/stores.md).
 
 #ifndef QUERN_DURABLE_SRC_PROJECTION_PROJECTOR_H_
 #define QUERN_DURABLE_SRC_PROJECTION_PROJECTOR_H_

@@ -1,7 +1,7 @@
 // A Lookout is the part of a datacenter's shard that knows which other places may hold schedules of a receiver.
 // A stray is a schedule in the shard of a datacenter to which its receiver is not tied. The shards with the same
 // number report the kinds of their strays to each other, and store those reports. So a request asks only the places
-// that may have some of its kind, and fails only if one of those cannot answer (docs/internals/schedules.md).
+// that may have some of its kind, and fails only if one of those cannot answer (docs/internals/durable-work.md).
 //
 // If two shards ask each other about one receiver, the first by name answers only when it has
 // finished, and the other looks again (wound-wait).

@@ -1,5 +1,5 @@
 // The part of a workflow's record that has its grain woken for the next action, and for its expiry
-// (docs/internals/workflows.md). Owner only.
+// (docs/internals/durable-work.md). Owner only.
 
 #ifndef QUERN_DURABLE_SRC_WORKFLOW_WAKE_PART_H_
 #define QUERN_DURABLE_SRC_WORKFLOW_WAKE_PART_H_

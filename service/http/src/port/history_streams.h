@@ -1,4 +1,4 @@
-// The streams of grains' histories on one thread of the HTTP port (docs/internals/http.md). The streams that are
+// The streams of grains' histories on one thread of the HTTP port. The streams that are
 // at the same event of a grain share one read. A stream gets its next page only when it has written the last
 // one. Used on that thread only, until it has ended.
 //

@@ -1,4 +1,4 @@
-// The bounds that all threads of one HTTP port share (docs/internals/http.md). Thread-safe.
+// The bounds that all threads of one HTTP port share. Thread-safe.
 
 #ifndef QUERN_HTTP_SRC_PORT_PORT_BUDGETS_H_
 #define QUERN_HTTP_SRC_PORT_PORT_BUDGETS_H_

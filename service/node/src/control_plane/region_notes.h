@@ -1,5 +1,5 @@
 // The global control plane has a note for each datacenter whose home is stored in a region, or was. It keeps nodes with
-// another setting from starting the grains of that home empty (docs/internals/home-state.md). The functions block the thread.
+// another setting from starting the grains of that home empty (docs/internals/datacenters.md). The functions block the thread.
 
 #ifndef QUERN_NODE_SRC_CONTROL_PLANE_REGION_NOTES_H_
 #define QUERN_NODE_SRC_CONTROL_PLANE_REGION_NOTES_H_

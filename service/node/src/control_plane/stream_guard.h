@@ -1,5 +1,5 @@
 // The guard of the streams in which a node keeps durable queues and topics. For each stream, the control plane has a
-// note with its marks, and with a loss that is not accepted (docs/internals/durable.md).
+// note with its marks, and with a loss that is not accepted (docs/internals/durable-work.md).
 //
 // Thread-safe, except for Stop(). Callbacks run on the executor.
 

@@ -1,5 +1,5 @@
 // Compares the home rule and the scopes of a program with the records of the kinds in the global control plane,
-// and with every existing grain (docs/internals/homes.md). It writes nothing. Owner only.
+// and with every existing grain (docs/internals/datacenters.md). It writes nothing. Owner only.
 
 #ifndef QUERN_NODE_SRC_HOMES_HOME_CHECK_H_
 #define QUERN_NODE_SRC_HOMES_HOME_CHECK_H_

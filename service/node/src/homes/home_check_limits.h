@@ -1,4 +1,4 @@
-// The limits of the check for changed home rules and scopes (docs/internals/homes.md).
+// The limits of the check for changed home rules and scopes (docs/internals/datacenters.md).
 
 #ifndef QUERN_NODE_SRC_HOMES_HOME_CHECK_LIMITS_H_
 #define QUERN_NODE_SRC_HOMES_HOME_CHECK_LIMITS_H_

@@ -1,5 +1,5 @@
 // Refuses the start of a node whose home rule or scopes would hide state, and writes the records by which
-// other nodes and later starts notice that (docs/internals/homes.md). Without datacenters it does nothing.
+// other nodes and later starts notice that (docs/internals/datacenters.md). Without datacenters it does nothing.
 //
 //   Status status = guard.Check(global, system);
 //   ..                                                   // the node joins

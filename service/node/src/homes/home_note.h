@@ -1,5 +1,5 @@
 // The record in the global control plane that says how the grains of one kind have found their
-// datacenter (docs/internals/homes.md). Plain values and pure functions.
+// datacenter (docs/internals/datacenters.md). Plain values and pure functions.
 
 #ifndef QUERN_NODE_SRC_HOMES_HOME_NOTE_H_
 #define QUERN_NODE_SRC_HOMES_HOME_NOTE_H_

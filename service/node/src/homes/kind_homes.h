@@ -1,5 +1,5 @@
 // Asks the home rule about every grain of one kind that has a claim or a stored state, and compares the answer
-// with the place of that grain (docs/internals/homes.md). It writes nothing. For a single thread, which all
+// with the place of that grain (docs/internals/datacenters.md). It writes nothing. For a single thread, which all
 // functions block.
 
 #ifndef QUERN_NODE_SRC_HOMES_KIND_HOMES_H_

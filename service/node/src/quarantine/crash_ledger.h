@@ -1,5 +1,5 @@
 // The CrashLedger of a cluster counts the ends of its processes, and decides which grains are in
-// quarantine (docs/internals/quarantine.md). All structs here are stored, so fields are only appended.
+// quarantine (docs/internals/cluster.md). All structs here are stored, so fields are only appended.
 //
 // Values without I/O.
 

@@ -1,5 +1,5 @@
 // The CrashRecorder of a node stores its crash and its trials, counts the processes that were lost, and
-// keeps the Quarantine of its System equal to the ledger (docs/internals/quarantine.md).
+// keeps the Quarantine of its System equal to the ledger (docs/internals/cluster.md).
 //
 // A note in a file would need a folder that the next process shares, and other nodes would crash
 // before they learn of it.

@@ -1,6 +1,6 @@
 // FirstChoice decides by compare-and-set which state store a cluster without members gets. A member makes the
 // cluster refuse another store, but a node that has passed its checks and has not joined yet is not seen. So it
-// leaves a record, which counts until the view changes (docs/internals/postgres.md).
+// leaves a record, which counts until the view changes (docs/internals/stores.md).
 //
 // For a single thread, which all functions block.
 

@@ -1,6 +1,6 @@
 // A store without a probe cannot show the loss of a save that no pulse follows yet. If that was the first save of
 // a grain, the grain would look new. So FirstSaves confirms such a save only after a pulse, and after a claim has
-// shown that it is still there (docs/internals/store-audit.md).
+// shown that it is still there (docs/internals/stores.md).
 //
 // Thread-safe.
 

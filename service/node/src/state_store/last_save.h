@@ -1,5 +1,5 @@
 // The other witnesses of a state file lag by a second, in which a process can crash. A LastSave has no lag: it is a
-// mapped file in the data folder with the last pulse, and the last save after that (docs/internals/store-audit.md).
+// mapped file in the data folder with the last pulse, and the last save after that (docs/internals/stores.md).
 // Both are written after their commits have synced, so the file is never ahead of the store.
 //
 // Thread-safe.

@@ -1,5 +1,5 @@
 // Finds the stored replies whose expiry no process remembers, where the store has no wake-ups for them
-// (docs/internals/erasure.md). The oldest host of a kind reads its records when it gets that role, and after
+// (docs/internals/stores.md). The oldest host of a kind reads its records when it gets that role, and after
 // another member has gone.
 //
 // For a single thread. It reads on a thread of its own. The System and the keeper must outlive it.

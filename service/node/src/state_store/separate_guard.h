@@ -1,5 +1,5 @@
 // The StoreGuard of a state store that is no part of a control plane. It decides when to run the StoreAudit, and
-// answers the calls that wait for one (docs/internals/store-audit.md).
+// answers the calls that wait for one (docs/internals/stores.md).
 //
 // Thread-safe, unless stated otherwise. Callbacks run at once, or on a thread of its own.
 

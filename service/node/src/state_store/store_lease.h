@@ -1,6 +1,6 @@
 // A StoreLease keeps one cluster on a state store that outlives control planes. It lets a new control plane
 // adopt the store, with higher epochs, and refuses a second cluster that runs at the same time
-// (docs/internals/postgres.md). It does not fence: the compare-and-set of each grain does that.
+// (docs/internals/stores.md). It does not fence: the compare-and-set of each grain does that.
 //
 // A kind that is hosted after the start of its node raises no epochs, because that would end all
 // grains. A program's store that is unavailable at the start is not adopted before the next one.

@@ -1,5 +1,5 @@
 // A state store that is not a part of the control plane has a record of the cluster that uses it. A
-// StoreUserWatch decides from that record whether a node may use the store (docs/internals/postgres.md).
+// StoreUserWatch decides from that record whether a node may use the store (docs/internals/stores.md).
 // It does no I/O. Owner only.
 
 #ifndef QUERN_NODE_SRC_STATE_STORE_STORE_USER_H_

@@ -1,5 +1,5 @@
 // The places outside a state store that remember how far it has come: a file in the data folder, and a record of
-// the control plane (docs/internals/store-audit.md). Both are written within about a second. Thread-safe.
+// the control plane (docs/internals/stores.md). Both are written within about a second. Thread-safe.
 
 #ifndef QUERN_NODE_SRC_STATE_STORE_STORE_WITNESSES_H_
 #define QUERN_NODE_SRC_STATE_STORE_STORE_WITNESSES_H_

@@ -1,5 +1,5 @@
 // The names, records and requests that Quern stores in JetStream, and the answers of the server
-// (docs/internals/durable.md). Pure functions. Answers and records may be malformed.
+// (docs/internals/formats.md). Pure functions. Answers and records may be malformed.
 
 #ifndef QUERN_CHANNEL_SRC_JETSTREAM_FORMAT_H_
 #define QUERN_CHANNEL_SRC_JETSTREAM_FORMAT_H_

@@ -1,5 +1,5 @@
 // The server applies the max age of a stream whatever the names have read. So the stream of a log has none,
-// and its description has the retention instead (docs/internals/durable.md). Pure functions.
+// and its description has the retention instead (docs/internals/formats.md). Pure functions.
 
 #ifndef QUERN_CHANNEL_SRC_JETSTREAM_LOG_NOTE_H_
 #define QUERN_CHANNEL_SRC_JETSTREAM_LOG_NOTE_H_

@@ -1,5 +1,5 @@
 // An ExitProof lets other processes of this machine see that its owner has ended, by the same means as those of
-// membership: the kernel's list of processes, and a file lock (docs/internals/membership.md).
+// membership: the kernel's list of processes, and a file lock (docs/internals/cluster.md).
 //
 // Users never include this header. Thread-safe. Its methods block the thread for a few system calls.
 

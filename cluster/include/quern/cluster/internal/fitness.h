@@ -1,5 +1,5 @@
 // Fitness decides whether a node should give up its grains, because it has an impairment that other members
-// do not have (docs/internals/fitness.md). A wrong decision costs moves, and never safety.
+// do not have (docs/internals/cluster.md). A wrong decision costs moves, and never safety.
 //
 // A value type without I/O or a clock.
 

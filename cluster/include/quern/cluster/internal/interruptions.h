@@ -1,6 +1,6 @@
 // An interruption is an event after which a store may lack writes that it had acknowledged, such as a reconnect or a
 // new leader. The provider reports it before any later answer, and the guards of the store then hold its grains until
-// they have checked it (docs/internals/stored-records.md).
+// they have checked it (docs/internals/stores.md).
 //
 // Users never include this header. Thread-safe.
 

@@ -1,6 +1,6 @@
 // A wiped, restored or copied control plane looks right to a node that starts, which would then serve beside
 // the running ones. So the node first asks former members whether they use the same control plane
-// (docs/internals/control-planes.md). Users never include this header.
+// (docs/internals/cluster.md). Users never include this header.
 
 #ifndef QUERN_CLUSTER_INTERNAL_RUNNING_MEMBERS_H_
 #define QUERN_CLUSTER_INTERNAL_RUNNING_MEMBERS_H_

@@ -1,5 +1,5 @@
 // A control plane has this record while its cluster keeps the state of grains in a database. It keeps
-// nodes with another setting from starting those grains empty (docs/internals/postgres.md).
+// nodes with another setting from starting those grains empty (docs/internals/stores.md).
 //
 // Users never include this header. A pure function.
 

@@ -1,6 +1,6 @@
 // Keeps a datacenter that starts off any other global control plane than the one that it has used. It would
 // take that for its own after a loss of writes, and run the global grains a second time
-// (docs/internals/homes.md). Users never include this header.
+// (docs/internals/datacenters.md). Users never include this header.
 
 #ifndef QUERN_DATACENTER_INTERNAL_GLOBAL_STORE_CHECK_H_
 #define QUERN_DATACENTER_INTERNAL_GLOBAL_STORE_CHECK_H_

@@ -1,5 +1,5 @@
 // Finds the state that a HomeStateStore would grant to the next activation of a grain, by reads alone
-// (docs/internals/home-state.md). Users never include this header. Thread-safe.
+// (docs/internals/datacenters.md). Users never include this header. Thread-safe.
 
 #ifndef QUERN_DATACENTER_INTERNAL_HOME_LOOKUP_H_
 #define QUERN_DATACENTER_INTERNAL_HOME_LOOKUP_H_

@@ -1,5 +1,5 @@
 // Takes the user lanes of a Network off its executor: workers write and read their sockets, and
-// threads of the Network step in where no worker does (docs/internals/lanes.md). Nodes and clients use
+// threads of the Network step in where no worker does (docs/internals/wire.md). Nodes and clients use
 // it. The callbacks of network.h stay on the executor.
 
 #ifndef QUERN_REMOTING_INTERNAL_WORKER_LANES_H_

@@ -1,6 +1,6 @@
 // Finds the enumerators of an enum at compile time. C++23 cannot list them, but g++ and clang print a template
 // argument by its name if it has one. So this header probes the small and the round values, and then the neighbours
-// of each name that it has found (docs/internals/layouts.md). Users never include this header.
+// of each name that it has found (docs/internals/stores.md). Users never include this header.
 
 #ifndef QUERN_RUNTIME_INTERNAL_ENUM_NAMES_H_
 #define QUERN_RUNTIME_INTERNAL_ENUM_NAMES_H_

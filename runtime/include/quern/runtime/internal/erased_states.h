@@ -1,5 +1,5 @@
 // ErasedStates are the grains that a store knows to be erased. They keep an import or a restore from bringing
-// the older content of those grains back (docs/internals/erasure.md). Users never include this header.
+// the older content of those grains back (docs/internals/stores.md). Users never include this header.
 // For a single thread.
 
 #ifndef QUERN_RUNTIME_INTERNAL_ERASED_STATES_H_

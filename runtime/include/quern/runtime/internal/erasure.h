@@ -1,5 +1,5 @@
 // The messages and calls with which the runtime and the higher modules erase a grain
-// (docs/internals/erasure.md). Users never include this header.
+// (docs/internals/stores.md). Users never include this header.
 
 #ifndef QUERN_RUNTIME_INTERNAL_ERASURE_H_
 #define QUERN_RUNTIME_INTERNAL_ERASURE_H_

@@ -1,4 +1,4 @@
-// The message with which the HTTP port follows the history of a grain (docs/internals/http.md). Every grain
+// The message with which the HTTP port follows the history of a grain. Every grain
 // takes it, like WakeState. These structs are the format on the wire. Users never include this header.
 
 #ifndef QUERN_RUNTIME_INTERNAL_HISTORY_READS_H_

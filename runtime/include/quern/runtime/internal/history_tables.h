@@ -1,5 +1,5 @@
 // HistoryTables are the events, offsets and JSON of one database, as projections and queries use them
-// (docs/internals/history.md). The events of a kind form its feed, in which they have the positions 1, 2, 3
+// (docs/internals/stores.md). The events of a kind form its feed, in which they have the positions 1, 2, 3
 // and so on. A position is given once, and never after a higher one has been read.
 //
 // Users never include this header. Thread-safe. Nothing blocks; each callback is called once, on any thread.

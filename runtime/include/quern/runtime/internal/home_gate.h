@@ -1,6 +1,6 @@
 // A changed home rule may have led a grain away from its state, or from its other activation. So an activation
 // passes this gate, behind which the datacenter module asks the global control plane
-// (docs/internals/homes.md). Users never include this header.
+// (docs/internals/datacenters.md). Users never include this header.
 //
 // Thread-safe. Nothing blocks or suspends.
 

@@ -1,5 +1,5 @@
 // A store without rows keeps no wake-ups, so an import leaves lists of the grains that have waiting work.
-// The first shard of the schedules makes wake-up entries of them (docs/internals/schedules.md). Schedules whose
+// The first shard of the schedules makes wake-up entries of them (docs/internals/durable-work.md). Schedules whose
 // pages are taken in the target wait in such lists, too, until their shards have adopted them.
 //
 // A head says how many lists there may be. It is written after them and cleared after them, each time by

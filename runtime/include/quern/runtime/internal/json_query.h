@@ -1,5 +1,5 @@
 // A query on the JSON of states, as a store gets it, and its evaluation in this process. The stores in memory
-// and SQLite use that; PostgreSQL has the same rules in SQL (docs/internals/history.md).
+// and SQLite use that; PostgreSQL has the same rules in SQL (docs/internals/stores.md).
 //
 // Users never include this header. Plain values; a JsonScan is for a single thread.
 

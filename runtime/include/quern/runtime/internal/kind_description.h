@@ -1,5 +1,5 @@
 // A KindDescription is what a store remembers of the programs that have hosted one kind: their types and options,
-// the names that they have removed, and the forms of its JSON (docs/internals/descriptions.md). With it, a program
+// the names that they have removed, and the forms of its JSON (docs/internals/stores.md). With it, a program
 // notices changes that no single record shows.
 //
 // Users never include this header. Value types without I/O. The structs are stored, so new fields go to their end.

@@ -1,5 +1,5 @@
 // KindUpkeep keeps the derived data of a System's kinds up to date in the background: it builds their indexes, and
-// refreshes JSON that is missing or was written by another version of the program (docs/internals/descriptions.md).
+// refreshes JSON that is missing or was written by another version of the program (docs/internals/stores.md).
 //
 // Users never include this header. Thread-safe. Nothing suspends.
 

@@ -1,6 +1,6 @@
 // A Layout names the fields of a struct, and of all structs within it, with their types. It travels
 // with the struct's bytes, so that another version of the program can read them by name
-// (docs/internals/layouts.md). A value type. Users never include this header.
+// (docs/internals/stores.md). A value type. Users never include this header.
 
 #ifndef QUERN_RUNTIME_INTERNAL_LAYOUT_H_
 #define QUERN_RUNTIME_INTERNAL_LAYOUT_H_

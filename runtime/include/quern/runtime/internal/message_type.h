@@ -1,6 +1,6 @@
 // A MessageType is a type whose values this program reads from queues, logs or batches. A stored message of protobuf or
 // of an early Quern has no layout, so only the numbers of its fields identify them. Stores keep the first layout of
-// each type, and such a message is refused once the struct has other numbers (docs/internals/descriptions.md).
+// each type, and such a message is refused once the struct has other numbers (docs/internals/stores.md).
 //
 // Users never include this header. Thread-safe. The types belong to the process, as its structs do.
 

@@ -1,5 +1,5 @@
 // Gives the calls of an actor's handler idempotency keys that are made from one key, for the functions of the
-// HTTP port (docs/internals/http.md). Users never include this header.
+// HTTP port (docs/internals/wire.md). Users never include this header.
 
 #ifndef QUERN_RUNTIME_INTERNAL_NUMBERED_KEYS_H_
 #define QUERN_RUNTIME_INTERNAL_NUMBERED_KEYS_H_

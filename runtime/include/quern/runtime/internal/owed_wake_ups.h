@@ -1,6 +1,6 @@
 // A mirrored grain saves without waiting for its wake-up entry, which is a global write. OwedWakeUps are the
 // entries that are not known to be stored. The mirror copies no record with work before it has seen to them
-// (docs/internals/home-state.md). Users never include this header. Thread-safe.
+// (docs/internals/datacenters.md). Users never include this header. Thread-safe.
 
 #ifndef QUERN_RUNTIME_INTERNAL_OWED_WAKE_UPS_H_
 #define QUERN_RUNTIME_INTERNAL_OWED_WAKE_UPS_H_

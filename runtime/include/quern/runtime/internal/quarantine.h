@@ -1,6 +1,6 @@
 // The Quarantine of a System lists the grains and named actors that keep ending their process, and so are
 // not started. A CrashKeeper decides which these are, because the counts must outlive the process
-// (docs/internals/quarantine.md). A System without a keeper has no quarantine.
+// (docs/internals/cluster.md). A System without a keeper has no quarantine.
 //
 // Users never include this header. Thread-safe.
 

@@ -1,5 +1,5 @@
 // The record of a grain as a typed value, and its stored form, a StateSnapshot
-// (docs/internals/record-parts.md). No other file knows the reserved marks and schema versions.
+// (docs/internals/formats.md). No other file knows the reserved marks and schema versions.
 //
 // Users never include this header. Pure functions.
 

@@ -1,5 +1,5 @@
 // A RecordPart is a member of a grain that is stored in the grain's one commit, beside the value of its
-// State (docs/internals/record-parts.md). It has a name, a head, which each write repeats, and rows, which
+// State (docs/internals/stores.md). It has a name, a head, which each write repeats, and rows, which
 // are written only when they change. A program that lacks a part refuses a record that has it. A part
 // without a head and rows is not stored.
 //

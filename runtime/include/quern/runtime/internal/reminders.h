@@ -1,4 +1,4 @@
-// The changes of its own schedules that a grain commits with its state (docs/internals/schedules.md). The record
+// The changes of its own schedules that a grain commits with its state (docs/internals/durable-work.md). The record
 // keeps them until their shard has stored them. Users never include this header. Owner only.
 
 #ifndef QUERN_RUNTIME_INTERNAL_REMINDERS_H_

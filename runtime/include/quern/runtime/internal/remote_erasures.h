@@ -1,4 +1,4 @@
-// An erasure also removes what other datacenters keep of a grain (docs/internals/erasure.md). The datacenter
+// An erasure also removes what other datacenters keep of a grain (docs/internals/stores.md). The datacenter
 // module reaches them, and the durable module does the work there. They meet here, so neither links the other.
 // Users never include this header. Thread-safe. Nothing blocks or suspends.
 

@@ -1,4 +1,4 @@
-// Has grains woken when their stored replies have expired (docs/internals/erasure.md). Users never include
+// Has grains woken when their stored replies have expired (docs/internals/stores.md). Users never include
 // this header. Thread-safe.
 
 #ifndef QUERN_RUNTIME_INTERNAL_REPLY_EXPIRY_H_

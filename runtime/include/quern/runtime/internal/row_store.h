@@ -1,5 +1,5 @@
 // A RowStore is the side of a StateStore that keeps the growing parts of records as rows, and the
-// wake-ups of grains (docs/internals/record-parts.md). The stores in memory, SQLite and PostgreSQL have one.
+// wake-ups of grains (docs/internals/stores.md). The stores in memory, SQLite and PostgreSQL have one.
 //
 // A grain uses it if its claim has ClaimedState::keeps_rows. StateStore::Save() then applies these fields
 // in the commit of the record, and only if that passes the fence:

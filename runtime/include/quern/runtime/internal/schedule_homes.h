@@ -1,5 +1,5 @@
 // The schedules of a global grain are held by shards that belong to its home, and so fail over with
-// it (docs/internals/schedules.md). The datacenter module knows the homes and the channel module has
+// it (docs/internals/durable-work.md). The datacenter module knows the homes and the channel module has
 // the shards. They meet here, so neither links the other. Users never include this header.
 //
 // Thread-safe. Nothing blocks or suspends.

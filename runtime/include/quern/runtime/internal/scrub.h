@@ -1,4 +1,4 @@
-// The requests with which an erasure reaches what a store keeps out of sight (docs/internals/erasure.md).
+// The requests with which an erasure reaches what a store keeps out of sight (docs/internals/stores.md).
 // They have the form of ordinary ones, so they pass every front of a store. Users never include this header.
 
 #ifndef QUERN_RUNTIME_INTERNAL_SCRUB_H_

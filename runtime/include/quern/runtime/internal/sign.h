@@ -1,6 +1,6 @@
 // The eight bytes of a bare integer with its top bit set mean one number with a sign and another without. So the
 // Sign of the writer's type is sent and stored beside such a value, in a field that earlier versions ignore
-// (docs/internals/layouts.md). Users never include this header. Pure functions.
+// (docs/internals/stores.md). Users never include this header. Pure functions.
 
 #ifndef QUERN_RUNTIME_INTERNAL_SIGN_H_
 #define QUERN_RUNTIME_INTERNAL_SIGN_H_

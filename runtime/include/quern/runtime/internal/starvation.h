@@ -1,5 +1,5 @@
 // Lets a network layer refuse an ask before it looks for the grain, while the workers of this System are
-// starved (docs/internals/overload.md). Users never include this header. Thread-safe.
+// starved (docs/internals/runtime.md). Users never include this header. Thread-safe.
 
 #ifndef QUERN_RUNTIME_INTERNAL_STARVATION_H_
 #define QUERN_RUNTIME_INTERNAL_STARVATION_H_

@@ -1,5 +1,5 @@
 // StateCopies is the way from a System to the store that keeps copies of its global grains
-// (docs/internals/erasure.md). Users never include this header. Thread-safe.
+// (docs/internals/stores.md). Users never include this header. Thread-safe.
 
 #ifndef QUERN_RUNTIME_INTERNAL_STATE_COPIES_H_
 #define QUERN_RUNTIME_INTERNAL_STATE_COPIES_H_

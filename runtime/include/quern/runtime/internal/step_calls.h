@@ -1,5 +1,5 @@
 // The parts of the runtime that the steps of workflows need. A step may run several times, and its calls of grains take
-// effect once (docs/internals/workflows.md). Users never include this header. Thread-safe.
+// effect once (docs/internals/durable-work.md). Users never include this header. Thread-safe.
 
 #ifndef QUERN_RUNTIME_INTERNAL_STEP_CALLS_H_
 #define QUERN_RUNTIME_INTERNAL_STEP_CALLS_H_

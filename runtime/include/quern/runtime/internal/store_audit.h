@@ -1,5 +1,5 @@
 // A StoreAudit finds out whether a state store has gone back, was emptied or is another one. It needs only
-// Claim() and Save(), so it works on every store (docs/internals/store-audit.md).
+// Claim() and Save(), so it works on every store (docs/internals/stores.md).
 //
 // Each process raises a number in a record of its own, its pulse. A store that lacks an acknowledged pulse has
 // lost state. The audit then writes that into the store's identity, where all processes see it until one accepts it.

@@ -1,5 +1,5 @@
 // A node puts a front before each separate state store, which refuses all grains after a loss
-// (docs/internals/store-audit.md). This header has what lower modules know of that.
+// (docs/internals/stores.md). This header has what lower modules know of that.
 //
 // Users never include this header. Thread-safe.
 

@@ -1,4 +1,4 @@
-// A TopicBridge joins the topics of a node to those of other datacenters (docs/internals/topics.md). The
+// A TopicBridge joins the topics of a node to those of other datacenters (docs/internals/wire.md). The
 // channel module implements it and the datacenter module runs it, so neither links the other. Users never
 // include this header.
 //

@@ -1,5 +1,5 @@
 // UnknownFields carries the fields of a stored struct that this program lacks from its load to each
-// save, so that a program with those fields still finds them (docs/internals/layouts.md). It holds
+// save, so that a program with those fields still finds them (docs/internals/stores.md). It holds
 // memory only if there are any.
 //
 // Users never include this header. Owner only.

@@ -1,5 +1,5 @@
 // A WorkerIo lets a worker write and read the sockets of a network layer, so that a message does not
-// change threads (docs/internals/lanes.md). The layer puts one into the slot of a worker when that
+// change threads (docs/internals/wire.md). The layer puts one into the slot of a worker when that
 // first sends. Users never include this header.
 //
 // Owner only, except Wake(). No method suspends.

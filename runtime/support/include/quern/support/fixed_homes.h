@@ -1,5 +1,5 @@
 // The schedules of a grain with a fixed home are held by the ordinary shards of that datacenter. Shards
-// elsewhere reach those through relays (docs/internals/schedules.md). The ScheduleHomes of a node also
+// elsewhere reach those through relays (docs/internals/durable-work.md). The ScheduleHomes of a node also
 // implements this interface.
 //
 // Thread-safe. Nothing blocks or suspends.

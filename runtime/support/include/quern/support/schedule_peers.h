@@ -1,5 +1,5 @@
 // A schedule can lie in another datacenter than that of its receiver, so a shard asks its peers before it serves a
-// request (docs/internals/schedules.md). The ScheduleHomes of a node also implements SchedulePeers.
+// request (docs/internals/durable-work.md). The ScheduleHomes of a node also implements SchedulePeers.
 //
 // Thread-safe. Nothing blocks or suspends.
 

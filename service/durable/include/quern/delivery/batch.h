@@ -47,7 +47,7 @@ struct Parcel {
   std::vector<std::string> messages = {};
   // A number near the microseconds of the sender's wall clock, which never falls. With it, the sender
   // promises to close the stream on request. A parcel whose `first` is 0 does that: all batches up to
-  // its ticket are settled (docs/internals/delivery.md).
+  // its ticket are settled (docs/internals/durable-work.md).
   std::optional<uint64_t> ticket = {};
   std::optional<uint64_t> since = {};  // no batch with a lower ticket had one of these messages
   // Only in the stored record of a sender: the first message may be parked, so it must not be sent.

@@ -1,4 +1,4 @@
-// The subscriptions that grains make for themselves on the nodes of a cluster (docs/internals/topics.md).
+// The subscriptions that grains make for themselves on the nodes of a cluster (docs/internals/wire.md).
 // Users never include this header.
 //
 // Thread-safe.

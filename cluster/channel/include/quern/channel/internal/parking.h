@@ -1,5 +1,5 @@
 // Parking keeps the messages of a System that keep failing, until an operator replays or discards them
-// (docs/internals/parking.md). They are dead letters in the System's DurableStore: a job stays with its
+// (docs/internals/durable-work.md). They are dead letters in the System's DurableStore: a job stays with its
 // durable channel, and all other messages share the queue kParkedQueue. Users never include this header.
 //
 // Thread-safe. Functions that are marked "Waits." block the thread, and are not for handlers.

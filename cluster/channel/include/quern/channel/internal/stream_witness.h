@@ -1,5 +1,5 @@
 // A stream that is missing is new, or its server has lost it. A StreamWitness tells the two apart, because it keeps
-// the marks of each stream in another place (docs/internals/durable.md).
+// the marks of each stream in another place (docs/internals/durable-work.md).
 //
 // Users never include this header. Thread-safe. No call waits, and callbacks run on any thread.
 

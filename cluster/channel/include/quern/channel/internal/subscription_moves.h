@@ -1,5 +1,5 @@
 // SubscriptionMoves connects the stop of a node with the stored subscriptions that pass their messages on
-// to their next hosts (docs/internals/topics.md). Users never include this header.
+// to their next hosts (docs/internals/wire.md). Users never include this header.
 //
 // Thread-safe. Nothing waits.
 

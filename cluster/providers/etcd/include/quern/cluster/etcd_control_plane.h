@@ -1,4 +1,4 @@
-// A ControlPlane on etcd 3.4 or later (docs/operate/etcd.md; ARCHITECTURE.md, D12).
+// A ControlPlane on etcd 3.4 or later (docs/operate/etcd.md; docs/internals/cluster.md).
 //
 //   auto plane = EtcdControlPlane::Connect({.url = "etcds://a:2379,b:2379", .cluster = "flights"});
 //   if (!plane.ok()) return plane.status();

@@ -1,4 +1,4 @@
-// A ControlPlane on NATS JetStream, the reference provider (ARCHITECTURE.md, D12).
+// A ControlPlane on NATS JetStream, the reference provider (docs/internals/cluster.md).
 //
 //   auto plane = NatsControlPlane::Connect({.url = "nats://127.0.0.1:4222", .cluster = "flights"});
 //   if (!plane.ok()) return plane.status();

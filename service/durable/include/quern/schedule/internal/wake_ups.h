@@ -1,4 +1,4 @@
-// The calls by which other parts of Quern have grains woken (docs/internals/schedules.md). Users never include
+// The calls by which other parts of Quern have grains woken (docs/internals/durable-work.md). Users never include
 // this header. Thread-safe. Nothing suspends.
 
 #ifndef QUERN_SCHEDULE_INTERNAL_WAKE_UPS_H_

@@ -1,5 +1,5 @@
 // The state of a workflow's grain, and the messages of the actor that runs its code
-// (docs/internals/workflows.md). These structs are stored and sent. Users never include this header.
+// (docs/internals/durable-work.md). These structs are stored and sent. Users never include this header.
 
 #ifndef QUERN_WORKFLOW_INTERNAL_RECORD_H_
 #define QUERN_WORKFLOW_INTERNAL_RECORD_H_
