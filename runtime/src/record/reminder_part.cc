@@ -33,6 +33,10 @@ StatusOr<bool> ReminderPart::Stage(ReminderChange change, ReminderRoute route) {
   if (!AtHandlerEnd(this, [this](const HandlerEnd& end) { return OnHandlerEnd(end); }))
     return false;
   route_ = std::move(route);
+  if (!change.cancels && !MayStoreChanges()) {
+    if (Status sent = Flush(change.name); !sent.ok()) return sent;
+    return false;
+  }
   if (bytes() >= kReminderChangesBytesMax) {
     if (Status sent = SendSaved(); !sent.ok()) return sent;
   }
@@ -146,7 +150,7 @@ Status ReminderPart::Load() {
 }
 
 StatusOr<PartChange> ReminderPart::Collect(bool /*clears*/) {
-  if (staged_.empty()) return PartChange();
+  if (staged_.empty() || !MayStoreChanges()) return PartChange();
   record().KeepValue();
   const auto apply = [this, changes = std::exchange(staged_, {})] {
     for (const Staged& staged : changes) {
@@ -200,6 +204,11 @@ std::function<void()> ReminderPart::Erase() {
     saved_.clear();
     WriteHead();
   };
+}
+
+bool ReminderPart::MayStoreChanges() const {
+  const System* const system = SystemOf(record().host()->cell());
+  return system == nullptr || UpgradeIsFinal(*system);
 }
 
 bool ReminderPart::HasStaged(const ScheduledTurn* turn) const {

@@ -1,6 +1,9 @@
 // The part of a record with the changes of the grain's schedules (quern/runtime/internal/reminders.h). A save
 // moves them into its head, the end of the handler sends them, and a further write empties the head. After a
 // failure or a crash, the next wake-up or activation sends them. Owner only.
+//
+// The last release refuses a record with this part. So until an upgrade is final, a reminder is set at once, and
+// cancelled at the end of the handler. A crash can then leave a needless tick, but no saved state without its reminder.
 
 #ifndef QUERN_RUNTIME_SRC_RECORD_REMINDER_PART_H_
 #define QUERN_RUNTIME_SRC_RECORD_REMINDER_PART_H_
@@ -52,6 +55,7 @@ class ReminderPart final : public RecordPart, public ErasablePart {
   Status SendSaved();
   Status Send(const ReminderChange& change) const;
   void WriteHead();
+  bool MayStoreChanges() const;
   bool HasStaged(const ScheduledTurn* turn) const;
   size_t bytes() const;
 

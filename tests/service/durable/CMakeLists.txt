@@ -8,6 +8,7 @@ quern_cc_test(
        schedule/outbox_record_test.cc schedule/outbox_test.cc schedule/schedule_tick_test.cc schedule/schedules_test.cc
        schedule/storm_test.cc ../../examples/schedules_test.cc
   DEPS quern::channel_actors quern::node_testing quern::runtime_testing quern::datacenter_proto absl::flat_hash_map absl::strings)
+quern_include_sources(quern_schedule_test runtime)
 quern_test_unit(quern_schedule_test stores schedule/clock_steps_test.cc schedule/databases_test.cc schedule/fixed_homes_test.cc
                 schedule/home_schedules_test.cc schedule/pager_test.cc schedule/strays_test.cc schedule/unattended_test.cc
                 schedule/unsaved_work_test.cc schedule/wake_up_scan_test.cc schedule/wake_up_test.cc)

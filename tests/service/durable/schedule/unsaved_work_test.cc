@@ -6,6 +6,7 @@
 #include "quern/runtime/fiber_group.h"
 #include "quern/runtime/header_scope.h"
 #include "quern/runtime/memory_state_catalog.h"
+#include "system/system_core.h"
 #include "with_rows.h"
 
 namespace quern::schedule_test::unsaved_work {
@@ -216,6 +217,35 @@ TEST_F(UnsavedWorkTest, AfterACrashAtAnyWriteJustTheSavedItemsGetOneTick) {
       }
       EXPECT_GT(write, 3);
     }
+  }
+}
+
+TEST_F(UnsavedWorkTest, BeforeAnUpgradeIsFinalACrashLosesNoReminderAndLeavesNoNewFormat) {
+  for (const bool pays : {false, true}) {
+    int write = 0;
+    for (bool crashed = true; crashed;) {
+      StartOnANewStore();
+      system_->core()->upgrade_is_final() = false;
+      if (pays) {
+        ASSERT_THAT(Add(), IsOk());
+      }
+      store_->writes_left = ++write;
+      (pays ? Pay() : Add()).IgnoreError();
+      crashed = store_->writes_left == 0;
+      if (const auto found = store_->records.find("cart/c"); found != store_->records.end()) {
+        EXPECT_LT(found->second.schema_version, 1'000'000'000) << pays << " " << write;
+      }
+
+      Start(kStart + (pays ? 1s : 3600s));
+      system_->RunFor(3min);
+
+      const CartData content = Content();
+      EXPECT_GE(content.ticks, content.items) << pays << " " << write;
+      if (!crashed) {
+        EXPECT_EQ(content.ticks, pays ? 0 : 1);
+      }
+    }
+    EXPECT_GT(write, 2);
   }
 }
 

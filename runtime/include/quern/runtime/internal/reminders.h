@@ -53,7 +53,8 @@ bool HasOwnRecord(const GrainId& grain);
 // These three need such a caller.
 //
 // Adds a change to the next save of the calling handler, or sends it at that handler's end. The caller may be a fiber
-// of that handler. Returns false if AtHandlerEnd() refuses it. May suspend.
+// of that handler. Returns false if the caller has to send the change itself: AtHandlerEnd() refuses it, or it sets a
+// reminder before an upgrade is final. May suspend.
 //   RESOURCE_EXHAUSTED  kReminderChangesBytesMax is reached.
 StatusOr<bool> StageReminder(ReminderChange change, ReminderRoute route);
 // Sends the saved changes now, and the calling handler's changes of this name. Fails as the route does. Suspends.
