@@ -22,7 +22,9 @@ class UpgradeStep {
   void OnView() {
     const View& view = *node_.view;
     const uint32_t accepted = std::max(node_.options.final_level, view.lowest_level);
-    OnFinalLevel(node_.options.extension == nullptr ? std::min(view.Level(), accepted) : 0);
+    const uint32_t level = std::min(view.Level(), accepted);
+    if (level >= kProtocolLevelMax && node_.options.on_no_rollback) node_.options.on_no_rollback();
+    OnFinalLevel(node_.options.extension == nullptr ? level : 0);
   }
 
   // Takes a level that is final in all datacenters.

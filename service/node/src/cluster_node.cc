@@ -124,7 +124,9 @@ class ClusterNode::Impl {
   Status StartHttpPort();
   Status Join();
   ControlPlaneSource::Options SourceOptions() {
-    return internal::SourceOptionsOf(options_, *logger_, guards_);
+    ControlPlaneSource::Options options = internal::SourceOptionsOf(options_, *logger_, guards_);
+    options.may_roll_back = [flag = may_roll_back_] { return flag->load(); };
+    return options;
   }
   ControlPlaneSource::Options GlobalSourceOptions() {
     return internal::GlobalSourceOptionsOf(options_, *logger_, guards_);
@@ -151,6 +153,9 @@ class ClusterNode::Impl {
   internal::RegionStore region_{options_};
   internal::SeparateStores stores_{options_, lost_values_, *logger_};
   internal::HomeStates home_states_;
+  // It is shared with the store of queues, which may outlive the node.
+  const std::shared_ptr<std::atomic<bool>> may_roll_back_ =
+      std::make_shared<std::atomic<bool>>(true);
   internal::NodeGuards guards_{options_, lost_values_, *logger_};
   std::unique_ptr<internal::MembersFile> members_file_;   // may be null
   std::unique_ptr<internal::MembersFile> gateways_file_;  // likewise
@@ -359,6 +364,7 @@ datacenter::NodeOptions ClusterNode::Impl::NodeOptions() {
   options.cluster.security = security_;
   options.cluster.states = source_->StatesPlane();
   options.cluster.logger = logger_;
+  options.cluster.on_no_rollback = [flag = may_roll_back_] { *flag = false; };
   if (!options_.data.empty() && url_.kind != ControlPlaneUrl::Kind::kEmbedded) {
     options.cluster.exit_lock_folder = options_.data + "/processes";
   }

@@ -125,6 +125,8 @@ struct NodeOptions {
   uint32_t final_level = 0;
   // As silent_members_are_gone, but only for the processes with these ids, which the log names.
   std::vector<std::string> gone_members{};
+  // Called on the executor with each view, once this cluster cannot return to the last release, even if other datacenters can.
+  std::function<void()> on_no_rollback{};
 };
 
 // A member as other nodes see it.

@@ -9,6 +9,7 @@
 #ifndef QUERN_NODE_SRC_CONTROL_PLANE_CONTROL_PLANE_SOURCE_H_
 #define QUERN_NODE_SRC_CONTROL_PLANE_CONTROL_PLANE_SOURCE_H_
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -61,6 +62,8 @@ class ControlPlaneSource {
     bool allows_clear_text = false;  // beyond loopback
     bool trusts_nats_sync = true;    // of the user's own servers, or accepts its lack
     bool allows_old_etcd = true;     // one that can lose acknowledged writes
+    // As in JetStreamStoreOptions.
+    std::function<bool()> may_roll_back = nullptr;
 
     // Returns the namespace of its records.
     std::string Place() const {

@@ -111,7 +111,8 @@ class NatsSource : public ControlPlaneSource {
                            .replicas = has_three ? ReplicaChoice::kUsual : options_.replicas,
                            .logger = options_.logger,
                            .security = Security(),
-                           .witness = *witness});
+                           .witness = *witness,
+                           .may_roll_back = options_.may_roll_back});
   }
 
   std::string ToString() const override { return shown_; }

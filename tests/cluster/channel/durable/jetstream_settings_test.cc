@@ -378,6 +378,20 @@ TEST_F(JetStreamDomainsTest, AQueueWhoseSubjectsNameNoDomainIsUsedBesideANewOne)
   EXPECT_THAT(Use(*hub_, "a"), ElementsAre("a", "a", "a"));
 }
 
+TEST_F(JetStreamDomainsTest, WhileARollbackIsPossibleTheSubjectsOfANewQueueNameNoDomain) {
+  store_ = JetStreamStore(
+               {.url = hub_->url(), .logger = &NullLogger(), .may_roll_back = [] { return true; }})
+               .value();
+  ASSERT_THAT(Enqueue("job"), IsOk());
+  AddPlainQueue(*leaf_);
+
+  Link();
+  UseJetStream(leaf_->url());
+
+  EXPECT_THAT(Enqueue("job"),
+              StatusIs(Code::kFailedPrecondition, HasSubstr("another JetStream domain")));
+}
+
 TEST_F(JetStreamDomainsTest, TwoQueuesWithTheSameSubjectsAreRefusedOnceLinked) {
   AddPlainQueue(*hub_);
   AddPlainQueue(*leaf_);

@@ -127,7 +127,7 @@ void Calls::Prepare(const Resource& resource, bool suspects_twin) {
     const bool is_missing = found.error_code == kNoStreamFound;
     Send({"$JS.API.INFO"}, kRequestTimeout, [=, this](const Answer& account) {
       if (!account.error.ok()) return Created(resource, account);
-      roots_.Choose(resource.name, account.domain);
+      roots_.Choose(resource.name, may_roll_back_ && may_roll_back_() ? "" : account.domain);
       is_missing ? CreateUnlessTwin(resource, suspects_twin) : Create(resource, replicas_.First());
     });
   };

@@ -65,12 +65,14 @@ class Calls {
   using OnAnswer = std::function<void(const Answer&)>;
 
   Calls(cluster::NatsClient& client, const Clock& clock, Logger& logger,
-        cluster::ReplicaChoice::Options replicas, std::shared_ptr<durable::StreamWitness> witness)
+        cluster::ReplicaChoice::Options replicas, std::shared_ptr<durable::StreamWitness> witness,
+        std::function<bool()> may_roll_back)
       : client_(client),
         clock_(clock),
         logger_(logger),
         replicas_(std::move(replicas), clock, logger),
-        losses_(client, clock, std::move(witness)) {}
+        losses_(client, clock, std::move(witness)),
+        may_roll_back_(std::move(may_roll_back)) {}
 
   void Start(const CallPtr& call);
 
@@ -125,6 +127,7 @@ class Calls {
   Logger& logger_;
   cluster::ReplicaChoice replicas_;
   LossCheck losses_;
+  const std::function<bool()> may_roll_back_;  // or null
   StreamRoots roots_;
   std::map<std::string, bool> has_twin_;  // per stream, at its last probe
   std::map<uint64_t, CallPtr> calls_;

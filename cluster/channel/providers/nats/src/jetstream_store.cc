@@ -52,7 +52,7 @@ class Store final : public DurableStore {
                    cluster::ReplicaChoice::Options{
                        options.replicas, kThirdServerGrace,
                        [url = options.url] { return cluster::NatsServers::Survey(url); }},
-                   options.witness);
+                   options.witness, options.may_roll_back);
     pulls_.emplace(*client_, *calls_, clock());
     reads_.emplace(*client_, *calls_, *pulls_, clock(), logger);
     room_.emplace(*this, *client_, *calls_, *reads_);

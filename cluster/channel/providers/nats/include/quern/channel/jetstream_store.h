@@ -11,6 +11,7 @@
 #ifndef QUERN_CHANNEL_JETSTREAM_STORE_H_
 #define QUERN_CHANNEL_JETSTREAM_STORE_H_
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -32,6 +33,9 @@ struct JetStreamStoreOptions {
   cluster::NatsSecurity security = {};
   // Lets the store refuse a queue or log that the server has lost. A ClusterNode sets it for its own store.
   std::shared_ptr<durable::StreamWitness> witness = nullptr;
+  // While it returns true, the subjects of new streams name no JetStream domain, which the last release would refuse. A
+  // ClusterNode sets it for its own store. It is called on the store's thread.
+  std::function<bool()> may_roll_back = nullptr;
 };
 
 // Returns a store. Never waits for a server.
