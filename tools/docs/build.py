@@ -10,6 +10,7 @@ from pathlib import Path
 import api
 import header_filter
 import pages
+import reference
 import site_check
 import tree
 
@@ -20,7 +21,12 @@ WORK = tree.ROOT / "build/docs-work"
 
 def write_pages(names: list[api.Name], folder: Path) -> None:
     api_pages = {name.name: name.page for name in names if name.kind == "file"}
-    texts = pages.Pages(tree.paths(), lambda path: (tree.ROOT / path).read_text(encoding="utf-8"), api_pages).prepare()
+    made = reference.site_pages(tree.read(reference.SOURCES))
+
+    def read(path: str) -> str:
+        return made[path] if path in made else (tree.ROOT / path).read_text(encoding="utf-8")
+
+    texts = pages.Pages(sorted({*tree.paths(), *made}), read, api_pages).prepare()
     texts[pages.API_PAGE] = texts[pages.API_PAGE].replace(
         "<!-- The built page links to the reference here. -->",
         "**[All headers](../../api/index.html){.external} · [All classes](../../api/annotated.html){.external}**")

@@ -20,10 +20,8 @@ SHARED_ROW_MAX = 3  # so many constants under one comment share a row, if none h
 INTRODUCTION = """\
 # Constants
 
-<!-- tools/docs/reference.py writes this page from the headers. -->
-
 This page lists the named bounds of queues, tables, retries and frames by header. A constant that initialises an
-option names that option in its row. [Limits](../reference/limits.md) has those that programs meet most often.
+option names that option in its row. [Limits](limits.md) has those that programs meet most often.
 """
 
 SELECTION = "tools/docs/limits.toml"
@@ -32,7 +30,7 @@ SELECTION_INTRODUCTION = """\
 
 <!-- tools/docs/reference.py writes this page from the headers and tools/docs/limits.toml. -->
 
-These are the limits that programs meet most often; [Constants](../internals/constants.md) has more. The
+These are the limits that programs meet most often. The page *Constants* of the built manual (`./dev docs`) has more. The
 [size of a state](../use/state-stores.md#the-size-of-a-state) depends on its store. Mailboxes have no bound unless you
 [set one](../guide/overload.md), and the number of stored records has none.
 """

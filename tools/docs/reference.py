@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the pages that are made from the headers. With --check it only fails if one of them is stale."""
+"""Writes the committed pages that are made from the headers. With --check it only fails if one of them is stale."""
 
 import argparse
 import sys
@@ -8,8 +8,8 @@ import errors_page
 import limits_page
 import tree
 
-PAGES = {"docs/reference/limits.md": limits_page.make_selection, "docs/internals/constants.md": limits_page.make,
-         "docs/reference/errors.md": errors_page.make}
+PAGES = {"docs/reference/limits.md": limits_page.make_selection, "docs/reference/errors.md": errors_page.make}
+SITE_PAGES = {"docs/reference/constants.md": limits_page.make}  # not committed; build.py adds them to the site
 SOURCES = "|".join([r"/include/.*\.h$", r"limits\.h$",
                     *(f"^{path}$" for path in (*PAGES, limits_page.SELECTION, errors_page.ADVICE, errors_page.DEAD_LETTER_TEXTS))])
 
@@ -18,6 +18,11 @@ def stale(files: tree.Files) -> tree.Files:
     """Returns the right text of each page that has another one."""
     made = {path: make(files) for path, make in PAGES.items()}
     return {path: text for path, text in made.items() if files.get(path) != text}
+
+
+def site_pages(files: tree.Files) -> tree.Files:
+    """Returns the pages that only the built site has."""
+    return {path: make(files) for path, make in SITE_PAGES.items()}
 
 
 def main() -> int:

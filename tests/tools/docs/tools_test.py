@@ -124,7 +124,13 @@ class ReferenceTest(unittest.TestCase):
     def test_a_changed_limit_makes_its_page_stale(self) -> None:
         self.change("runtime/include/quern/runtime/limits.h", "kHeadersMax = ", "kHeadersMax = 1 + ")
 
-        self.assertEqual(list(reference.stale(self.files)), ["docs/reference/limits.md", "docs/internals/constants.md"])
+        self.assertEqual(list(reference.stale(self.files)), ["docs/reference/limits.md"])
+
+    def test_the_page_of_constants_is_made_only_for_the_site(self) -> None:
+        made = reference.site_pages(self.files)
+
+        self.assertIn("| `kHeadersMax` |", made["docs/reference/constants.md"])
+        self.assertFalse(made.keys() & tree.paths())
 
     def test_a_selected_limit_that_is_gone_is_an_error(self) -> None:
         self.change("runtime/include/quern/runtime/limits.h", "kHeadersMax = ", "kFieldsMax = ")
