@@ -146,8 +146,8 @@ def _values(files: tree.Files) -> dict[tuple[str, str], str]:
 
 
 def _value_beside_its_feature(files: tree.Files, header: str, name: str) -> str | None:
-    """Returns the value of a constant, or the default of "Struct::field", in a public header other than one of limits."""
-    for path in (path for path in files if tree.is_public_header(path) and tree.include_name(path) == header):
+    """Returns the value of a constant, or the default of "Struct::field", in a header other than one of limits."""
+    for path in (path for path in files if tree.include_name(path) == header):
         for scope, member in declarations.walk(declarations.parse(path, files[path]).members):
             if member.name == name and not member.kind:
                 return _row(path, member, {}, []).values[0]

@@ -10,7 +10,7 @@ import tree
 
 PAGES = {"docs/reference/limits.md": limits_page.make_selection, "docs/reference/errors.md": errors_page.make}
 SITE_PAGES = {"docs/reference/constants.md": limits_page.make}  # not committed; build.py adds them to the site
-SOURCES = "|".join([r"/include/.*\.h$", r"limits\.h$",
+SOURCES = "|".join([r"/include/.*\.h$", r"limits\.h$", r"/postgres/src/call\.h$",
                     *(f"^{path}$" for path in (*PAGES, limits_page.SELECTION, errors_page.ADVICE, errors_page.DEAD_LETTER_TEXTS))])
 
 
