@@ -329,8 +329,6 @@ void AppendJsonInteger(uint64_t bits, bool is_signed, JsonStyle style, std::stri
   if (is_quoted) *out += '"';
 }
 
-void AppendJsonReal(double number, std::string* out) { AppendAnyReal(number, out); }
-
 void AppendJsonText(std::string_view text, JsonStyle style, std::string* out) {
   *out += '"';
   for (size_t zero = 0; style == JsonStyle::kStored && (zero = text.find('\0')) != text.npos;) {

@@ -35,7 +35,6 @@ Status AppendJsonOfValue(const JsonShape& shape, const void* value, std::string*
 
 // Append one JSON value, as the function above does.
 void AppendJsonInteger(uint64_t bits, bool is_signed, JsonStyle style, std::string* out);
-void AppendJsonReal(double number, std::string* out);
 void AppendJsonTime(WallTime time, JsonStyle style, std::string* out);
 void AppendJsonTime(int64_t seconds, int32_t nanos, JsonStyle style, std::string* out);
 void AppendJsonText(std::string_view text, JsonStyle style, std::string* out);
