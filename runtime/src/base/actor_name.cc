@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
 
 #include "quern/runtime/internal/utf8.h"
@@ -12,8 +13,8 @@ namespace quern::internal {
 
 Status ActorName::Validate(std::string_view given) {
   const bool text = IsUtf8(given);
-  const bool plain = std::ranges::none_of(
-      given, [](char c) { return c == '/' || static_cast<unsigned char>(c) < 0x20 || c == 0x7f; });
+  const bool plain =
+      std::ranges::none_of(given, [](char c) { return c == '/' || absl::ascii_iscntrl(c); });
   const bool relative = given == "." || given == "..";  // these have a meaning in paths
   const bool generated = given.starts_with(kGeneratedMark);
   if (!given.empty() && given.size() <= kActorNameBytesMax && text && plain && !relative &&

@@ -7,6 +7,8 @@
 
 #include <xxhash.h>
 
+#include <absl/strings/ascii.h>
+
 #include "quern/runtime/epoch.h"
 #include "quern/runtime/internal/short_text.h"
 #include "quern/runtime/internal/utf8.h"
@@ -57,9 +59,7 @@ Status GrainId::Validate() const {
                                       " bytes, but must have 1 to 255");
   }
   if (std::ranges::all_of(key, [](char c) { return c >= ' ' && c <= '~'; })) return {};
-  const bool has_control = std::ranges::any_of(
-      key, [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; });
-  if (has_control || !internal::IsUtf8(key)) {
+  if (std::ranges::any_of(key, absl::ascii_iscntrl) || !internal::IsUtf8(key)) {
     return absl::InvalidArgumentError("grain key of kind " + kind +
                                       ": it must be UTF-8 without control characters");
   }

@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <string>
 
+#include <absl/strings/str_cat.h>
+
 #include "quern/runtime/headers.h"
 #include "quern/runtime/random.h"
 
@@ -21,16 +23,11 @@ bool IsId(std::string_view text) {
   return IsHex(text) && text.find_first_not_of('0') != std::string_view::npos;
 }
 
-void AppendHex(uint64_t number, std::string* out) {
-  for (int shift = 60; shift >= 0; shift -= 4) {
-    out->push_back("0123456789abcdef"[(number >> shift) & 0xf]);
-  }
-}
-
-uint64_t NotZero(Random& random) {
+// Appends 16 random digits that are not all zero.
+void AppendRandomId(Random& random, std::string* out) {
   uint64_t number = 0;
   while (number == 0) number = random.Next();
-  return number;
+  absl::StrAppend(out, absl::Hex(number, absl::kZeroPad16));
 }
 
 }  // namespace
@@ -56,11 +53,11 @@ std::string NewSpan(std::string_view parent, Random& random) {
   if (continues) {
     span.append(internal::TraceIdIn(parent));
   } else {
-    AppendHex(NotZero(random), &span);
-    AppendHex(NotZero(random), &span);
+    AppendRandomId(random, &span);
+    AppendRandomId(random, &span);
   }
   span.push_back('-');
-  AppendHex(NotZero(random), &span);
+  AppendRandomId(random, &span);
   // Only the lowest bit of the flags, `sampled`, is defined in version 00.
   const bool sampled =
       !continues ||

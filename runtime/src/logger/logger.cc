@@ -2,10 +2,11 @@
 
 #include <array>
 #include <charconv>
-#include <chrono>
 #include <cmath>
-#include <cstdio>
 #include <utility>
+
+#include <absl/strings/ascii.h>
+#include <absl/time/time.h>
 
 #include "logger/line_writer.h"
 #include "quern/runtime/internal/json_text.h"
@@ -35,26 +36,14 @@ struct LogLine {
 
 // Returns the name in capitals, padded so that the messages of all levels align.
 std::string LevelColumn(LogLevel level) {
-  std::string column(LogLevelName(level));
-  for (char& c : column) c = static_cast<char>(c - 'a' + 'A');
+  std::string column = absl::AsciiStrToUpper(std::string(LogLevelName(level)));
   column.resize(5, ' ');
   return column;
 }
 
 // Formats a time as in RFC 3339, in UTC, with milliseconds.
 std::string Timestamp(WallTime time) {
-  using std::chrono::floor;
-  const auto day = floor<std::chrono::days>(time);
-  const std::chrono::year_month_day date(day);
-  const std::chrono::hh_mm_ss clock(floor<std::chrono::milliseconds>(time - day));
-  std::array<char, 40> text{};
-  const int size = std::snprintf(
-      text.data(), text.size(), "%04d-%02u-%02uT%02d:%02d:%02d.%03dZ",
-      static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
-      static_cast<unsigned>(date.day()), static_cast<int>(clock.hours().count()),
-      static_cast<int>(clock.minutes().count()), static_cast<int>(clock.seconds().count()),
-      static_cast<int>(clock.subseconds().count()));
-  return std::string(text.data(), static_cast<size_t>(size));
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromChrono(time), absl::UTCTimeZone());
 }
 
 // Appends the shortest digits that read back as the same number.

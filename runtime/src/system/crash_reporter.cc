@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <charconv>
 #include <cstdint>
 #include <cstdlib>
 #include <cstring>
@@ -60,12 +61,7 @@ class Text {
   }
   Text& operator<<(uint64_t number) {
     char digits[20];
-    size_t at = sizeof(digits);
-    do {
-      digits[--at] = static_cast<char>('0' + number % 10);
-      number /= 10;
-    } while (number != 0);
-    return *this << std::string_view(digits + at, sizeof(digits) - at);
+    return *this << std::string_view(digits, std::to_chars(digits, std::end(digits), number).ptr);
   }
   void Write() const { internal::WriteLastWords({bytes_, used_}); }
 

@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include <absl/strings/ascii.h>
+
 #include "grain/grain_proxy.h"
 #include "network/codec_scope.h"
 #include "quern/runtime/internal/spawn.h"
@@ -23,13 +25,11 @@ struct RefRecord {
 
 namespace {
 
-bool IsControl(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; }
-
 // A malformed grain needs no check: messages to it fail.
 Status CheckActor(const RefRecord& record) {
   const Status valid = GrainId(record.kind, "actor").Validate();
   if (!valid.ok()) return absl::DataLossError(valid.message());
-  if (IsUtf8(record.address) && std::ranges::none_of(record.address, IsControl)) {
+  if (IsUtf8(record.address) && std::ranges::none_of(record.address, absl::ascii_iscntrl)) {
     return absl::OkStatus();
   }
   return absl::DataLossError("the address of the actor is not UTF-8 without control characters");

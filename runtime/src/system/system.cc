@@ -32,15 +32,9 @@ using Caller = internal::SystemCore::StopCaller;
 [[gnu::used]] constexpr auto kLinksAwaitCall = &internal::AwaitCall;
 [[gnu::used]] constexpr auto kLinksRuntimeWaits = &internal::WaitsOfCaller;
 
-SystemOptions Named(std::string_view name) {
-  SystemOptions options;
-  options.name = name;
-  return options;
-}
-
 }  // namespace
 
-System::System(std::string_view name) : System(Named(name)) {}
+System::System(std::string_view name) : System(SystemOptions{.name = std::string(name)}) {}
 
 StatusOr<std::unique_ptr<System>> System::Start(SystemOptions options) {
   if (Status valid = options.Validate(); !valid.ok()) return valid;

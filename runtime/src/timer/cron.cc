@@ -184,8 +184,6 @@ int NextBit(uint64_t bits, int from) {
   return left == 0 ? -1 : std::countr_zero(left);
 }
 
-WallTime ToWall(absl::Time t) { return WallTime(std::chrono::nanoseconds(absl::ToUnixNanos(t))); }
-
 }  // namespace
 
 struct CronSchedule::Fields {
@@ -319,7 +317,7 @@ WallTime CronSchedule::Next(WallTime after) const {
       std::chrono::floor<std::chrono::seconds>(after).time_since_epoch().count());
   const absl::Time next =
       fields_->every_hour() ? fields_->NextOfEveryHour(from) : fields_->NextOfFixedHours(from);
-  return next == absl::InfiniteFuture() ? WallTime::max() : ToWall(next);
+  return absl::ToChronoTime(next);  // the infinite future becomes WallTime::max()
 }
 
 const std::string& CronSchedule::expression() const { return fields_->expression; }
