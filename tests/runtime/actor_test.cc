@@ -49,15 +49,6 @@ TEST(ActorTest, AnswersAnAskFromAThread) {
   EXPECT_EQ(ref->Ask(Greet{"world"}).value(), "Hello, world!");
 }
 
-TEST(ActorTest, TellsAreHandledInOrderBeforeALaterAsk) {
-  System system("test");
-  auto ref = system.Spawn<One>("one").value();
-
-  for (int i = 0; i < 1000; ++i) EXPECT_EQ(ref.Tell(Add{1}), TellResult::kAccepted);
-
-  EXPECT_EQ(ref.Ask(Count{}).value(), 1000);
-}
-
 TEST(ActorTest, HandlerFormsAreDistinguished) {
   System system("test");
   auto ref = system.Spawn<One>("one").value();

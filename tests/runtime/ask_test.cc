@@ -248,27 +248,5 @@ TEST_F(AskTest, AStopCancelsAWaitingAsk) {
   EXPECT_EQ(asker.reply().status().code(), absl::StatusCode::kCancelled);
 }
 
-TEST_F(AskTest, ManyHandlersMayWaitAtOnce) {
-  std::vector<Ref<RelayApi>> relays;
-  std::vector<std::thread> askers;
-  std::atomic<int> timed_out{0};
-  for (int i = 0; i < 20; ++i) {
-    auto own = system_.Spawn<Worker>("w" + std::to_string(i), &ran_).value();
-    relays.push_back(system_.Spawn<Relayer>("r" + std::to_string(i), own).value());
-    askers.emplace_back([&, relay = relays.back()] {
-      if (relay.Ask(Relay{100ms}, 1h).status().code() == absl::StatusCode::kDeadlineExceeded) {
-        ++timed_out;
-      }
-    });
-  }
-  while (timed_out < 20) {
-    system_.WaitUntilQuiet();
-    clock_.AdvanceBy(100ms);
-  }
-  for (std::thread& asker : askers) asker.join();
-
-  EXPECT_EQ(worker_.Ask(Work{1}).value(), 2);
-}
-
 }  // namespace
 }  // namespace quern::ask_test

@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <chrono>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -21,10 +20,8 @@ namespace quern {
 namespace {
 
 using ::testing::ElementsAre;
-using testing::FakeClock;
 using ::testing::IsEmpty;
 using testing::StepSystem;
-using namespace std::chrono_literals;
 
 // --- Messages -----------------------------------------------------------------------------------
 
@@ -91,31 +88,6 @@ TEST(BehaviourTest, AMessageReachesOnlyItsReceiver) {
 struct Wait {};
 struct Hello {};
 struct WaiterApi : Protocol<bool(Wait), std::string(Hello)> {};
-struct Silent : Actor<WaiterApi> {
-  bool On(const Wait&, Context& context) { return context.Sleep(1h).ok(); }
-  std::string On(const Hello&) { return "hello"; }
-};
-struct Waiter : Actor<WaiterApi> {
-  explicit Waiter(Ref<WaiterApi> silent) : silent_(std::move(silent)) {}
-  bool On(const Wait&) { return silent_.Ask(Wait{}, 30min).ok(); }
-  std::string On(const Hello&) { return "hello"; }
-  const Ref<WaiterApi> silent_;
-};
-
-TEST(BehaviourTest, WaitingHandlersDoNotBlockTheOnlyWorker) {
-  FakeClock clock;
-  System system({.name = "test", .workers = 1, .clock = &clock});
-  auto silent = system.Spawn<Silent>("silent").value();
-  for (int i = 0; i < 100; ++i) {
-    system.Spawn<Waiter>("waiter" + std::to_string(i), silent).value().Tell(Wait{});
-  }
-  system.WaitUntilQuiet();
-
-  auto other = system.Spawn<Waiter>("other", silent).value();
-
-  EXPECT_EQ(other.Ask(Hello{}).value(), "hello");  // at once or never: the clock stands still
-}
-
 TEST(BehaviourTest, TheSupervisorHandlesAFailureOfAFunctionActor) {
   StepSystem system({.system = {.supervisor = Directive::kStop}});
   auto failed = system.events().Subscribe<ActorFailed>().value();

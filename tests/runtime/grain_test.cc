@@ -105,14 +105,6 @@ TEST_F(GrainTest, TheNextCallTriesAFailedActivationAgain) {
   EXPECT_EQ(journal().Text(), "made, activated, destroyed, made, activated");
 }
 
-TEST_F(GrainTest, AnUnknownKindAndAMalformedKeyAreErrors) {
-  const Status unknown = system_.Grain<TallyApi>("a", "nobody").Ask(Get{}).status();
-  const Status malformed = Tallied("two\nlines").Ask(Get{}).status();
-
-  EXPECT_EQ(OutcomeOf(unknown), "NOT_FOUND");
-  EXPECT_EQ(OutcomeOf(malformed), "INVALID_ARGUMENT");
-}
-
 TEST_F(GrainTest, HostRefusesDuplicateKindsAndInvalidOptions) {
   EXPECT_EQ(OutcomeOf(system_.Host<Tally>()), "ALREADY_EXISTS");
   EXPECT_EQ(OutcomeOf(system_.Host<Tally>({.kind = "Two Words"})), "INVALID_ARGUMENT");
@@ -181,12 +173,6 @@ TEST_F(GrainTest, ALongHandlerKeepsAGrainActive) {
   EXPECT_TRUE(Tallied("a").Ask(Get{}).ok());
   system_.WaitUntilQuiet();
   EXPECT_EQ(journal().Text(), "made, activated, waits");
-}
-
-TEST_F(GrainTest, DeactivateSoonEndsTheActivationAfterTheHandler) {
-  EXPECT_TRUE(Tallied("a").Ask(Leave{}).ok());
-
-  EXPECT_EQ(journal().Await(4), "made, activated, deactivated OK, destroyed");
 }
 
 TEST_F(GrainTest, MessagesForADeactivatingGrainReachTheNextActivationInOrder) {

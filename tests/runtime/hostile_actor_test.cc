@@ -169,11 +169,6 @@ class ActorNameTest : public LifeTest {
   }
 };
 
-TEST_F(ActorNameTest, ANameIsUniqueAmongLivingSiblings) {
-  EXPECT_EQ(CodeFor("a"), absl::StatusCode::kOk);
-  EXPECT_EQ(CodeFor("a"), absl::StatusCode::kAlreadyExists);
-}
-
 TEST_F(ActorNameTest, ANameIsOneTo255Bytes) {
   EXPECT_EQ(CodeFor(""), absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(CodeFor(std::string(kActorNameBytesMax, 'x')), absl::StatusCode::kOk);

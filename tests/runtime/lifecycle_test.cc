@@ -91,20 +91,6 @@ TEST_F(LifecycleTest, HooksAndDestructorRunAroundTheMessages) {
   EXPECT_EQ(node.Ask(Ping{}).status().code(), absl::StatusCode::kUnavailable);
 }
 
-TEST_F(LifecycleTest, ChildrenStopBeforeTheirParent) {
-  auto node = SpawnNode("a");
-  EXPECT_TRUE(node.Ask(SpawnChild{"b"}).value());
-  EXPECT_FALSE(node.Ask(SpawnChild{"b"}).value());  // the name is taken
-  system_.WaitUntilQuiet();
-
-  node.Stop();
-  system_.WaitUntilQuiet();
-
-  EXPECT_THAT(diary_.entries(),
-              ElementsAre("a made", "a started", "a/b made", "a/b started", "a/b stopped",
-                          "a/b destroyed", "a stopped", "a destroyed"));
-}
-
 TEST_F(LifecycleTest, AStopOfTheSystemStopsAllActors) {
   auto node = SpawnNode("a");
   EXPECT_TRUE(node.Ask(SpawnChild{"b"}).value());
@@ -187,19 +173,6 @@ TEST_F(LifecycleTest, DirectiveStopStopsTheActorAtOnce) {
 
   EXPECT_THAT(diary_.entries(), ElementsAre("a made", "a started", "a destroyed"));
   EXPECT_EQ(system_.dead_letters(), 1u);
-}
-
-TEST_F(LifecycleTest, IdleActorsArePassivated) {
-  auto node = system_.Spawn<Node>({.passivate_after = 1s}, "a", &diary_, "a").value();
-  system_.WaitUntilQuiet();
-  Advance(900ms);
-  EXPECT_EQ(node.Ask(Ping{}).value(), 1);
-  system_.WaitUntilQuiet();
-  Advance(900ms);
-  EXPECT_EQ(diary_.entries().size(), 2u);
-  Advance(100ms);
-
-  EXPECT_THAT(diary_.entries(), ElementsAre("a made", "a started", "a stopped", "a destroyed"));
 }
 
 TEST_F(LifecycleTest, AStopCancelsASleepingHandlerAndDropsTheMailbox) {

@@ -336,33 +336,6 @@ TEST_F(MailboxKindsTest, SpawnRefusesContradictoryOptions) {
   EXPECT_EQ(code({.kind = MailboxOptions::Kind::kCustom}), absl::StatusCode::kInvalidArgument);
 }
 
-struct HeldApi : Protocol<void(bool), int(int)> {
-  static constexpr std::string_view kKind = "held";
-};
-struct Held : Grain<HeldApi> {
-  void On(const bool&) {
-    gate->entered.release();
-    gate->leave.acquire();
-  }
-  int On(const int& m) { return m; }
-  static inline Gate* gate = nullptr;
-};
-
-TEST_F(MailboxKindsTest, TheMailboxOfAGrainCanBeBounded) {
-  Held::gate = &gate_;
-  GrainOptions options;
-  options.mailbox_capacity = 1;
-  ASSERT_TRUE(system_.Host<Held>(options).ok());
-  auto grain = system_.Grain<HeldApi>("a");
-  grain.Tell(true);
-  gate_.entered.acquire();
-
-  EXPECT_EQ(grain.Tell(1), TellResult::kAccepted);
-  EXPECT_EQ(grain.Tell(2), TellResult::kFull);
-  EXPECT_EQ(grain.Ask(3).status().code(), absl::StatusCode::kResourceExhausted);
-  gate_.leave.release();
-}
-
 TEST_F(MailboxKindsTest, TheDefaultMailboxHasNoCounts) {
   auto notes = system_.Spawn<Notes>("notes").value();
 

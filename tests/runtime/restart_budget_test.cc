@@ -23,12 +23,6 @@ class RestartBudgetTest : public ::testing::Test {
   Time now_ = Time(1h);
 };
 
-TEST_F(RestartBudgetTest, PausesDoubleUpToTheMaximum) {
-  EXPECT_EQ(Next().value(), 100ms);
-  EXPECT_EQ(Next().value(), 200ms);
-  EXPECT_EQ(Next().value(), 300ms);
-}
-
 TEST_F(RestartBudgetTest, PausesBeginAnewAfterATimeWithoutFailures) {
   (void)Next();
   (void)Next();

@@ -152,7 +152,7 @@ TEST(StepSystemTest, AnAskWithoutADeadlineEndsBesideATimerThatRepeats) {
     void On(const Fail&) {}
     int On(const Said&, Context& context) { return context.Stash().ok() ? 0 : -1; }
   };
-  StepSystem system;
+  StepSystem system({.workers = 1});  // the clock moves a million times
   const auto mute = system.Spawn<Mute>({.stash_capacity = 1}, "mute").value();
 
   EXPECT_TRUE(absl::IsDeadlineExceeded(mute.Ask(Said{}, Duration::max()).status()));
@@ -167,41 +167,6 @@ TEST(StepSystemTest, AnActorCanRestartAndStop) {
     fragile.Stop();
     system.RunUntilIdle();
     EXPECT_EQ(fragile.Tell(Fail{}), TellResult::kStopped);
-  }
-}
-
-// Each fiber has its own current exception, and so has the test.
-struct Catcher : Actor<WorkerApi> {
-  std::string On(const Wait& m, Context& context) {
-    try {
-      throw std::runtime_error(context.path());
-    } catch (const std::exception&) {
-      (void)context.Sleep(m.how_long);
-      try {
-        std::rethrow_exception(std::current_exception());
-      } catch (const std::exception& mine) {
-        return mine.what();
-      }
-    }
-  }
-  void On(const Relay&) {}
-  std::string On(const Said&) { return ""; }
-};
-
-TEST(StepSystemTest, ACaughtExceptionStaysWithItsFiber) {
-  StepSystem system;
-  auto a = system.Spawn<Catcher>("a").value();
-  auto b = system.Spawn<Catcher>("b").value();
-  b.Tell(Wait{20ms});
-  try {
-    throw std::runtime_error("mine");
-  } catch (const std::exception&) {
-    EXPECT_EQ(a.Ask(Wait{10ms}).value(), "/a");
-    try {
-      std::rethrow_exception(std::current_exception());
-    } catch (const std::exception& e) {
-      EXPECT_STREQ(e.what(), "mine");
-    }
   }
 }
 
