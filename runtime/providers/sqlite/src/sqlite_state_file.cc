@@ -9,9 +9,7 @@
 namespace quern::internal {
 
 Status ReadSqliteStates(const std::string& path, const StateCatalog::Visitor& visit) {
-  const StatusOr<std::unique_ptr<StateTable>> table = StateTable::OpenSnapshot(path);
-  if (!table.ok()) return table.status();
-  return (*table)->ExportAll("", visit);
+  return ReadSqliteKind(path, "", visit);
 }
 
 Status ReadSqliteKind(const std::string& path, const std::string& kind,

@@ -22,10 +22,18 @@ constexpr size_t kRowOverheadBytes = 128;
 // which SQLite makes a checkpoint.
 constexpr int64_t kIdleLogBytesMax = 8 << 20;
 
+constexpr char kFindRecord[] =
+    "SELECT revision, opening, home_term, incarnation, view_version, counter, schema_version, "
+    "data, marks FROM grain_state WHERE kind = ? AND key = ?";
+constexpr char kRecordsAfter[] =
+    "SELECT revision, opening, home_term, incarnation, view_version, counter, schema_version, "
+    "data, marks, kind, key FROM grain_state WHERE (kind, key) > (?, ?) AND schema_version IS "
+    "NOT NULL ORDER BY kind, key";
+
 int64_t Signed(uint64_t number) { return static_cast<int64_t>(number); }
 uint64_t Unsigned(int64_t number) { return static_cast<uint64_t>(number); }
 
-// Returns the epoch in the current row of find_ or page_.
+// Returns the epoch in the current row of kFindRecord or kRecordsAfter.
 Epoch StoredEpoch(const SqliteStatement& row) {
   return {Unsigned(row.Number(2)), Unsigned(row.Number(3)), Unsigned(row.Number(4)),
           Unsigned(row.Number(5))};
@@ -50,7 +58,6 @@ StatusOr<std::unique_ptr<StateTable>> StateTable::OpenSnapshot(const std::string
   std::unique_ptr<StateTable> table(new StateTable(*std::move(database)));
   Status ready = table->database_->Execute("BEGIN");
   if (ready.ok()) ready = table->CheckFormat(/*writes=*/false);
-  if (ready.ok()) ready = table->PrepareAll();
   if (!ready.ok()) return ready;
   return table;
 }
@@ -71,7 +78,6 @@ Status StateTable::SetUp(Logger& logger) {
   if (ready.ok()) {
     ready = database_->Execute("PRAGMA journal_size_limit = " + std::to_string(kIdleLogBytesMax));
   }
-  if (ready.ok()) ready = PrepareAll();
   if (ready.ok()) ready = BeginOpening();
   return ready.ok() && write_ahead_ ? database_->GuardLog() : ready;
 }
@@ -90,34 +96,6 @@ Status StateTable::CheckFormat(bool writes) {
   const StatusOr<int64_t> format = OpenFileFormat(*database_, writes);
   has_row_tables_ = format.value_or(0) >= kFormatWithRows;
   return format.status();
-}
-
-Status StateTable::PrepareAll() {
-  const std::pair<std::optional<SqliteStatement>*, const char*> statements[] = {
-      {&find_,
-       "SELECT revision, opening, home_term, incarnation, view_version, counter, schema_version, "
-       "data, marks FROM grain_state WHERE kind = ? AND key = ?"},
-      {&page_,
-       "SELECT revision, opening, home_term, incarnation, view_version, counter, schema_version, "
-       "data, marks, kind, key FROM grain_state WHERE (kind, key) > (?, ?) AND schema_version IS "
-       "NOT NULL ORDER BY kind, key"},
-      {&claim_,
-       "INSERT INTO grain_state (kind, key, revision, opening, home_term, incarnation, "
-       "view_version, counter) VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (kind, key) DO UPDATE "
-       "SET revision = revision + 1, opening = excluded.opening, home_term = excluded.home_term, "
-       "incarnation = excluded.incarnation, view_version = excluded.view_version, counter = "
-       "excluded.counter"},
-      {&retire_,
-       "DELETE FROM grain_state WHERE kind = ? AND key = ? AND revision = ? AND schema_version IS "
-       "NULL"},
-      {&next_run_, "UPDATE runs SET last = last + 1 RETURNING last"},
-  };
-  for (const auto& [statement, sql] : statements) {
-    StatusOr<SqliteStatement> prepared = database_->Prepare(sql);
-    if (!prepared.ok()) return prepared.status();
-    *statement = *std::move(prepared);
-  }
-  return absl::OkStatus();
 }
 
 Status StateTable::Begin(bool durable) {
@@ -178,28 +156,41 @@ StatusOr<StoredState> StateTable::Folded(StatusOr<StoredState> state) {
   return state;
 }
 
-StatusOr<StoredState> StateTable::FindRecord(const GrainId& id) {
-  const StatusOr<bool> found = find_->Start(id.kind, id.key);
-  if (!found.ok()) return found.status();
-  StatusOr<StoredState> state = *found ? StateIn(*find_, id) : StoredState{.id = id};
-  find_->Finish();
+StatusOr<StoredState> StateTable::FindRecord(const GrainId& id, uint64_t* revision) {
+  StatusOr<StoredState> state = StoredState{.id = id};
+  const auto take = [&](const SqliteStatement& row) {
+    state = StateIn(row, id);
+    if (revision != nullptr) *revision = Unsigned(row.Number(0));
+    return false;
+  };
+  if (Status read = database_->Read(kFindRecord, take, id.kind, id.key); !read.ok()) return read;
   return state;
+}
+
+StatusOr<bool> StateTable::IsAt(const GrainId& id, uint64_t revision) {
+  bool is_at = false;
+  const Status read = database_->Read(
+      "SELECT 1 FROM grain_state WHERE kind = ? AND key = ? AND revision = ?",
+      [&](const SqliteStatement&) { return is_at = true; }, id.kind, id.key, Signed(revision));
+  if (!read.ok()) return read;
+  return is_at;
 }
 
 StatusOr<std::vector<StoredState>> StateTable::Page(const GrainId& after, bool folds) {
   std::vector<StoredState> page;
+  Status status;
   size_t bytes = 0;
-  StatusOr<bool> more = page_->Start(after.kind, after.key);
-  while (more.value_or(false) && page.size() < kPageStatesMax && bytes < kPageBytesMax) {
-    StatusOr<StoredState> state = StateIn(*page_, GrainId(page_->Text(9), page_->Text(10)));
+  const auto add = [&](const SqliteStatement& row) {
+    StatusOr<StoredState> state = StateIn(row, GrainId(row.Text(9), row.Text(10)));
     if (folds) state = Folded(std::move(state));
-    more = state.ok() ? page_->Step() : state.status();
-    if (!state.ok()) break;
+    status = state.status();
+    if (!status.ok()) return false;
     bytes += RowBytes(state->id, state->snapshot);
     page.push_back(*std::move(state));
-  }
-  page_->Finish();
-  if (!more.ok()) return more.status();
+    return page.size() < kPageStatesMax && bytes < kPageBytesMax;
+  };
+  status.Update(database_->Read(kRecordsAfter, add, after.kind, after.key));
+  if (!status.ok()) return status;
   return page;
 }
 
@@ -225,20 +216,18 @@ StatusOr<std::vector<StoredRevision>> StateTable::ReadStates(const GrainId& afte
   std::vector<StoredRevision> page;
   Status status;
   size_t bytes = 0;
-  StatusOr<bool> more = page_->Start(after.kind, after.key);
-  while (more.value_or(false) && page_->Text(9) == after.kind && page.size() < count_max &&
-         bytes < kPageBytesMax) {
-    StatusOr<StoredState> state = StateIn(*page_, GrainId(after.kind, page_->Text(10)));
+  const auto add = [&](const SqliteStatement& row) {
+    if (row.Text(9) != after.kind || page.size() >= count_max) return false;
+    StatusOr<StoredState> state = StateIn(row, GrainId(after.kind, row.Text(10)));
     const StatusOr<std::string> json = state.ok() ? history_.JsonOf(state->id) : state.status();
     status = json.status();
-    if (!status.ok()) break;
+    if (!status.ok()) return false;
     bytes += state->snapshot.data.size();
     page.push_back(
-        {state->id.key, Unsigned(page_->Number(0)), std::move(state->snapshot), !json->empty()});
-    more = page_->Step();
-  }
-  page_->Finish();
-  status.Update(more.status());
+        {state->id.key, Unsigned(row.Number(0)), std::move(state->snapshot), !json->empty()});
+    return bytes < kPageBytesMax;
+  };
+  status.Update(database_->Read(kRecordsAfter, add, after.kind, after.key));
   if (!status.ok()) return status;
   return page;
 }
@@ -250,11 +239,9 @@ StatusOr<std::vector<std::string>> StateTable::ReplaceJson(const std::string& ki
   std::vector<std::string> missed;
   for (const NewJson& row : rows) {
     const GrainId id(kind, row.key);
-    const StatusOr<bool> found = find_->Start(id.kind, id.key);
-    const bool is_unchanged = found.value_or(false) && Unsigned(find_->Number(0)) == row.revision;
-    find_->Finish();
-    if (!found.ok()) return found.status();
-    if (!is_unchanged) {
+    const StatusOr<bool> is_unchanged = IsAt(id, row.revision);
+    if (!is_unchanged.ok()) return is_unchanged.status();
+    if (!*is_unchanged) {
       missed.push_back(row.key);
       continue;
     }
@@ -319,13 +306,9 @@ StatusOr<bool> StateTable::ExportsFromSnapshot() {
 }
 
 StatusOr<RowPage> StateTable::ReadRows(const StateClaim& claim, const RowRange& range) {
-  bool is_owner = false;
-  const Status read = database_->Read(
-      "SELECT 1 FROM grain_state WHERE kind = ? AND key = ? AND revision = ?",
-      [&](const SqliteStatement&) { return is_owner = true; }, claim.id.kind, claim.id.key,
-      Signed(claim.revision));
-  if (!read.ok()) return read;
-  if (!is_owner) return Refuse("read", claim);
+  const StatusOr<bool> is_owner = IsAt(claim.id, claim.revision);
+  if (!is_owner.ok()) return is_owner.status();
+  if (!*is_owner) return Refuse("read", claim);
   return rows_.Read(claim.id, range);
 }
 
@@ -341,22 +324,18 @@ Status StateTable::DeleteAll() {
 }
 
 StatusOr<ClaimedState> StateTable::Claim(const GrainId& id, const Epoch& epoch) {
-  const StatusOr<bool> found = find_->Start(id.kind, id.key);
-  if (!found.ok()) return found.status();
-  ClaimedState claimed;
-  claimed.claim = {id, epoch, retired_revision_ + 1};
+  uint64_t revision = retired_revision_;
+  StatusOr<StoredState> stored = FindRecord(id, &revision);
+  if (!stored.ok()) return stored.status();
+  if (epoch < stored->epoch) return Refusal("claim", id, epoch, stored->epoch);
+  ClaimedState claimed{{id, epoch, revision + 1}, stored->exists, std::move(stored->snapshot)};
   claimed.keeps_rows = true;
-  if (*found) {
-    StatusOr<StoredState> stored = StateIn(*find_, id);
-    claimed.claim.revision = Unsigned(find_->Number(0)) + 1;
-    find_->Finish();
-    if (!stored.ok()) return stored.status();
-    if (epoch < stored->epoch) return Refusal("claim", id, epoch, stored->epoch);
-    claimed.exists = stored->exists;
-    claimed.snapshot = std::move(stored->snapshot);
-  }
-  find_->Finish();
-  const Status written = claim_->Run(
+  const Status written = database_->Run(
+      "INSERT INTO grain_state (kind, key, revision, opening, home_term, incarnation, "
+      "view_version, counter) VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (kind, key) DO UPDATE "
+      "SET revision = revision + 1, opening = excluded.opening, home_term = excluded.home_term, "
+      "incarnation = excluded.incarnation, view_version = excluded.view_version, counter = "
+      "excluded.counter",
       id.kind, id.key, Signed(claimed.claim.revision), Signed(opening_), Signed(epoch.home_term),
       Signed(epoch.incarnation), Signed(epoch.view_version), Signed(epoch.counter));
   if (!written.ok()) return written;
@@ -451,7 +430,10 @@ StatusOr<StateClaim> StateTable::Clear(const StateClaim& claim) {
 }
 
 StatusOr<bool> StateTable::Retire(const StateClaim& claim) {
-  const Status written = retire_->Run(claim.id.kind, claim.id.key, Signed(claim.revision));
+  const Status written = database_->Run(
+      "DELETE FROM grain_state WHERE kind = ? AND key = ? AND revision = ? AND schema_version IS "
+      "NULL",
+      claim.id.kind, claim.id.key, Signed(claim.revision));
   if (!written.ok()) return written;
   if (database_->changes() == 0) return false;
   retired_revision_ = std::max(retired_revision_, claim.revision);
@@ -459,19 +441,21 @@ StatusOr<bool> StateTable::Retire(const StateClaim& claim) {
 }
 
 Status StateTable::Refuse(const char* operation, const StateClaim& claim) {
-  const StatusOr<bool> found = find_->Start(claim.id.kind, claim.id.key);
-  if (!found.ok()) return found.status();
-  const Epoch stored = *found ? StoredEpoch(*find_) : Epoch{};
-  find_->Finish();
+  Epoch stored{};
+  const auto take = [&stored](const SqliteStatement& row) {
+    stored = StoredEpoch(row);
+    return false;
+  };
+  const Status read = database_->Read(kFindRecord, take, claim.id.kind, claim.id.key);
+  if (!read.ok()) return read;
   return Refusal(operation, claim.id, claim.epoch, stored);
 }
 
 StatusOr<uint64_t> StateTable::NextRun() {
-  const StatusOr<bool> row = next_run_->Start();
-  if (!row.ok()) return row.status();
-  const int64_t last = next_run_->Number(0);
-  next_run_->Finish();
-  return Unsigned(last);
+  const StatusOr<int64_t> last =
+      database_->ReadNumber("UPDATE runs SET last = last + 1 RETURNING last");
+  if (!last.ok()) return last.status();
+  return Unsigned(*last);
 }
 
 }  // namespace quern::internal

@@ -16,7 +16,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -99,10 +98,11 @@ class StateTable {
 
   Status SetUp(Logger& logger);
   Status CheckFormat(bool writes);
-  Status PrepareAll();
   Status BeginOpening();
   StatusOr<StoredState> StateIn(const SqliteStatement& row, GrainId id) const;
-  StatusOr<StoredState> FindRecord(const GrainId& id);
+  // Sets `revision` only if the grain has a record.
+  StatusOr<StoredState> FindRecord(const GrainId& id, uint64_t* revision = nullptr);
+  StatusOr<bool> IsAt(const GrainId& id, uint64_t revision);
   StatusOr<StoredState> Folded(StatusOr<StoredState> state);
   // Returns false if the claim is stale. It deletes the grain's rows if the snapshot has none.
   StatusOr<bool> WriteRecord(const StateClaim& claim, const StateSnapshot& snapshot);
@@ -118,7 +118,6 @@ class StateTable {
   uint64_t retired_revision_ = 0;  // the highest of this opening; new rows begin above it
   bool write_ahead_ = false;
   bool synced_ = true;  // the current setting of the connection
-  std::optional<SqliteStatement> find_, page_, claim_, retire_, next_run_;
 };
 
 }  // namespace quern::internal
