@@ -57,6 +57,14 @@ struct Row {
   std::vector<StateClaim> claims = {};  // of the members
 };
 
+// Returns a callback that passes one field of the row, or the error, to `done`.
+template <typename T>
+auto Passing(T Row::* field, std::function<void(StatusOr<T>)> done) {
+  return [field, done = std::move(done)](StatusOr<Row> row) {
+    row.ok() ? done(std::move((*row).*field)) : done(row.status());
+  };
+}
+
 struct Call {
   // Calls the callback, unless that has happened.
   void Answer(StatusOr<Row> result) {

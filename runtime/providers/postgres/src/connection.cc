@@ -58,43 +58,41 @@ bool ShowsAnotherSession(const Answer& answer) {
          (answer.state == "26000" || answer.state == "42P05");
 }
 
-bool SendCommand(PGconn* connection, const Command& command) {
-  std::vector<const char*> values;
-  std::vector<int> lengths;
-  for (const std::optional<std::string>& parameter : command.parameters) {
-    values.push_back(parameter.has_value() ? parameter->c_str() : nullptr);
-    lengths.push_back(parameter.has_value() ? static_cast<int>(parameter->size()) : 0);
-  }
-  const int format = command.has_texts ? 0 : kBinary;
-  const std::vector<int> formats(values.size(), format);
-  return PQsendQueryParams(connection, command.sql.c_str(), static_cast<int>(values.size()),
-                           nullptr, values.data(), lengths.data(), formats.data(), format) != 0;
-}
-
 bool NoRow(const Rows& /*row*/) { return false; }
 
 // The parameters of a statement as libpq takes them. They point into the given ones.
-class BinaryValues {
+class ParameterArrays {
  public:
-  explicit BinaryValues(std::span<const std::optional<std::string>> parameters)
-      : count_(static_cast<int>(parameters.size())), formats_(parameters.size(), kBinary) {
-    for (const std::optional<std::string>& parameter : parameters) {
-      values_.push_back(parameter.has_value() ? parameter->data() : nullptr);
-      lengths_.push_back(parameter.has_value() ? static_cast<int>(parameter->size()) : 0);
+  // `format` is also that of the results.
+  template <typename Strings>
+  explicit ParameterArrays(const Strings& parameters, int format = kBinary)
+      : count_(static_cast<int>(parameters.size())),
+        format_(format),
+        formats_(parameters.size(), format) {
+    for (const auto& parameter : parameters) {
+      const std::string* const value = ValueOf(parameter);
+      values_.push_back(value != nullptr ? value->c_str() : nullptr);
+      lengths_.push_back(value != nullptr ? static_cast<int>(value->size()) : 0);
     }
   }
 
   bool Send(PGconn* connection, const std::string& sql) const {
     return PQsendQueryParams(connection, sql.c_str(), count_, nullptr, values_.data(),
-                             lengths_.data(), formats_.data(), kBinary) != 0;
+                             lengths_.data(), formats_.data(), format_) != 0;
   }
   bool SendPrepared(PGconn* connection, const std::string& name) const {
     return PQsendQueryPrepared(connection, name.c_str(), count_, values_.data(), lengths_.data(),
-                               formats_.data(), kBinary) != 0;
+                               formats_.data(), format_) != 0;
   }
 
  private:
+  static const std::string* ValueOf(const std::string& parameter) { return &parameter; }
+  static const std::string* ValueOf(const std::optional<std::string>& parameter) {
+    return parameter.has_value() ? &*parameter : nullptr;
+  }
+
   const int count_;
+  const int format_;
   const std::vector<int> formats_;
   std::vector<const char*> values_;
   std::vector<int> lengths_;
@@ -208,15 +206,7 @@ bool Connection::IsOpen() {
 }
 
 bool Connection::Send(const std::string& sql, std::span<const std::string> parameters) {
-  std::vector<const char*> values;
-  std::vector<int> lengths;
-  for (const std::string& parameter : parameters) {
-    values.push_back(parameter.data());
-    lengths.push_back(static_cast<int>(parameter.size()));
-  }
-  const std::vector<int> formats(parameters.size(), kBinary);
-  return PQsendQueryParams(connection_, sql.c_str(), static_cast<int>(parameters.size()), nullptr,
-                           values.data(), lengths.data(), formats.data(), kBinary) != 0;
+  return ParameterArrays(parameters).Send(connection_, sql);
 }
 
 Answer Connection::Run(const std::string& sql, std::span<const std::string> parameters,
@@ -229,7 +219,8 @@ Answer Connection::RunAll(std::span<const Command> commands, Patience patience) 
   is_unreplicated_ = false;
   size_t syncs = 0;
   for (const Command& command : commands) {
-    if (!SendCommand(connection_, command)) return Lost();
+    const ParameterArrays values(command.parameters, command.has_texts ? 0 : kBinary);
+    if (!values.Send(connection_, command.sql)) return Lost();
     if (!command.syncs && &command != &commands.back()) continue;
     if (PQpipelineSync(connection_) == 0) return Lost();
     ++syncs;
@@ -267,7 +258,7 @@ Answer Connection::ReceiveAll(std::span<const Command> commands, size_t syncs, P
 Answer Connection::RunOften(const std::string& sql,
                             std::span<const std::optional<std::string>> parameters,
                             Patience patience) {
-  const BinaryValues values(parameters);
+  const ParameterArrays values(parameters);
   if (has_pooler_) return values.Send(connection_, sql) ? Receive(patience, NoRow) : Lost();
   const std::string name = "quern_" + std::to_string(std::hash<std::string>()(sql));
   Answer answer;
@@ -290,7 +281,7 @@ Answer Connection::RunAfter(const std::string& first, const std::string& sql,
                             std::span<const std::optional<std::string>> parameters,
                             Patience patience) {
   const bool is_sent = PQenterPipelineMode(connection_) != 0 && Send(first, {}) &&
-                       BinaryValues(parameters).Send(connection_, sql);
+                       ParameterArrays(parameters).Send(connection_, sql);
   int succeeded = 0;
   return is_sent ? Sync(patience, succeeded) : Lost();
 }
@@ -305,7 +296,7 @@ Answer Connection::CommitThenRead(const std::string& sql,
   constexpr int kStatementsToCommit = 4;
   const bool is_sent =
       PQenterPipelineMode(connection_) != 0 && Send("CLOSE ALL", {}) &&
-      BinaryValues(parameters)
+      ParameterArrays(parameters)
           .Send(connection_, "DECLARE quern NO SCROLL CURSOR WITH HOLD FOR " + sql) &&
       Send("BEGIN", {}) && Send("COMMIT", {}) && Send("FETCH ALL FROM quern", {}) &&
       Send("CLOSE quern", {});

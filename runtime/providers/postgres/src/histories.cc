@@ -1,6 +1,7 @@
 #include "histories.h"
 
 #include <chrono>
+#include <functional>
 #include <utility>
 
 #include "history_sql.h"
@@ -33,33 +34,23 @@ std::vector<internal::HistoryTables*> Histories::Tables() {
 
 void Histories::ReadFeed(internal::ProjectionId id, size_t count_max, Duration timeout,
                          std::function<void(StatusOr<internal::FeedPage>)> done) {
-  projections_.Add(
-      timeout,
-      [this, id = std::move(id), count_max](Session& session) {
-        return postgres::ReadFeed(session, database_.cluster, id, count_max);
-      },
-      std::move(done));
+  projections_.Add(timeout,
+                   std::bind_back(&postgres::ReadFeed, database_.cluster, std::move(id), count_max),
+                   std::move(done));
 }
 
 void Histories::MoveOffset(internal::OffsetChange change, Duration timeout,
                            std::function<void(StatusOr<bool>)> done) {
   if (Status started = cleaner_.Start(); !started.ok()) return done(started);
-  projections_.Add(
-      timeout,
-      [this, change = std::move(change)](Session& session) {
-        return postgres::MoveOffset(session, database_.cluster, change);
-      },
-      std::move(done));
+  projections_.Add(timeout,
+                   std::bind_back(&postgres::MoveOffset, database_.cluster, std::move(change)),
+                   std::move(done));
 }
 
 void Histories::FindStates(internal::JsonQuery query, Duration timeout,
                            std::function<void(StatusOr<internal::JsonRows>)> done) {
-  queries_.Add(
-      timeout,
-      [this, query = std::move(query)](Session& session) {
-        return postgres::FindStates(session, database_.cluster, query);
-      },
-      std::move(done));
+  queries_.Add(timeout, std::bind_back(&postgres::FindStates, database_.cluster, std::move(query)),
+               std::move(done));
 }
 
 void Histories::ReadStates(
@@ -67,9 +58,7 @@ void Histories::ReadStates(
     std::function<void(StatusOr<std::vector<internal::StoredRevision>>)> done) {
   events_.Add(
       timeout,
-      [this, from = GrainId(kind, after), count_max](Session& session) {
-        return postgres::ReadStates(session, database_.cluster, from, count_max);
-      },
+      std::bind_back(&postgres::ReadStates, database_.cluster, GrainId(kind, after), count_max),
       std::move(done));
 }
 
@@ -78,19 +67,14 @@ void Histories::ReplaceJson(std::string kind, std::vector<internal::NewJson> row
   if (Status usable = database_.batches.UseHistory(); !usable.ok()) return done(usable);
   events_.Add(
       timeout,
-      [this, kind = std::move(kind), rows = std::move(rows)](Session& session) {
-        return postgres::ReplaceJson(session, database_.cluster, kind, rows);
-      },
+      std::bind_back(&postgres::ReplaceJson, database_.cluster, std::move(kind), std::move(rows)),
       std::move(done));
 }
 
 void Histories::BuildIndexes(internal::IndexPlan plan, std::function<void(StatusOr<bool>)> done) {
-  indexes_.Add(
-      std::chrono::hours(24),
-      [this, plan = std::move(plan)](Session& session) {
-        return postgres::BuildIndexes(session, database_, plan);
-      },
-      std::move(done));
+  indexes_.Add(std::chrono::hours(24),
+               std::bind_back(&postgres::BuildIndexes, std::cref(database_), std::move(plan)),
+               std::move(done));
 }
 
 void Histories::CountLostEvents(const std::string& kind, Duration timeout,

@@ -9,9 +9,7 @@ namespace quern::postgres {
 
 void PostgresRows::ReadRows(const StateClaim& claim, internal::RowRange range, Duration timeout,
                             std::function<void(StatusOr<internal::RowPage>)> done) {
-  const auto answer = [done = std::move(done)](StatusOr<Row> row) {
-    row.ok() ? done(std::move(row->page)) : done(row.status());
-  };
+  const auto answer = Passing(&Row::page, std::move(done));
   database_.Add({.operation = Operation::kReadRows,
                  .claim = claim,
                  .range = std::make_unique<internal::RowRange>(std::move(range)),
@@ -27,9 +25,7 @@ void PostgresRows::ReadWakeUps(internal::WakeUpRange range, Duration timeout,
     if (!wake_ups.ok()) return wake_ups.status();
     return Row{.wake_ups = *std::move(wake_ups)};
   };
-  const auto answer = [done = std::move(done)](StatusOr<Row> row) {
-    row.ok() ? done(std::move(row->wake_ups)) : done(row.status());
-  };
+  const auto answer = Passing(&Row::wake_ups, std::move(done));
   database_.Add({.operation = Operation::kJob, .job = read, .done = answer}, timeout);
 }
 

@@ -29,6 +29,7 @@ using postgres::At;
 using postgres::Call;
 using postgres::Connection;
 using postgres::Operation;
+using postgres::Passing;
 using postgres::Row;
 
 constexpr Duration kRetireTimeout = std::chrono::minutes(1);
@@ -217,9 +218,7 @@ void PostgresStateStore::SaveAll(std::vector<StateWrite> writes, Duration timeou
                                                         " bytes, and one commit takes ",
                                                         postgres::kSaveRowBytesMax)));
   }
-  group.done = [done = std::move(done)](StatusOr<Row> row) {
-    row.ok() ? done(std::move(row->claims)) : done(row.status());
-  };
+  group.done = Passing(&Row::claims, std::move(done));
   impl_->Add(std::move(group), timeout);
 }
 
@@ -230,9 +229,7 @@ void PostgresStateStore::Clear(const StateClaim& claim, Duration timeout,
 }
 
 void PostgresStateStore::BeginRun(Duration timeout, std::function<void(StatusOr<uint64_t>)> done) {
-  const auto answer = [done = std::move(done)](const StatusOr<Row>& row) {
-    row.ok() ? done(row->revision) : done(row.status());
-  };
+  const auto answer = Passing(&Row::revision, std::move(done));
   impl_->Add({.operation = Operation::kBeginRun, .done = answer}, timeout);
 }
 
@@ -243,9 +240,7 @@ void PostgresStateStore::Retire(const StateClaim& claim) {
 
 void PostgresStateStore::Find(const GrainId& id, Duration timeout,
                               std::function<void(StatusOr<StoredState>)> done) {
-  const auto answer = [done = std::move(done)](StatusOr<Row> row) {
-    row.ok() ? done(std::move(row->state)) : done(row.status());
-  };
+  const auto answer = Passing(&Row::state, std::move(done));
   // A record with rows is read again, together with them.
   const auto on_record = [&database = impl_->database(), answer, timeout](StatusOr<Row> row) {
     if (!row.ok() || !internal::HasRows(row->state.snapshot)) return answer(std::move(row));
