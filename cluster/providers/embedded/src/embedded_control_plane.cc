@@ -141,18 +141,21 @@ EmbeddedControlPlane::~EmbeddedControlPlane() { state_->Close(); }
 
 namespace {
 
+// Returns a callback that passes the reply to `done`, as the type that it takes.
+template <typename Result>
+EmbeddedPlaneState::Done Unwrapping(std::function<void(Result)> done) {
+  return
+      [done = std::move(done)](EmbeddedReply reply) { done(std::get<Result>(std::move(reply))); };
+}
+
 void SubmitCas(EmbeddedPlaneState& state, EmbeddedMutation mutation, Duration timeout,
                ControlPlane::CasCallback done) {
   if (Status valid = ValidateKey(mutation.key); !valid.ok()) {
     return state.Refuse(CasResult{CasOutcome::kUnsent, 0, std::string(valid.message())},
-                        [done = std::move(done)](EmbeddedReply reply) {
-                          done(std::get<CasResult>(std::move(reply)));
-                        });
+                        Unwrapping(std::move(done)));
   }
   state.Submit(std::move(mutation), CasResult{CasOutcome::kUnknown, 0, "no answer in time"},
-               timeout, [done = std::move(done)](EmbeddedReply reply) {
-                 done(std::get<CasResult>(std::move(reply)));
-               });
+               timeout, Unwrapping(std::move(done)));
 }
 
 }  // namespace
@@ -160,15 +163,11 @@ void SubmitCas(EmbeddedPlaneState& state, EmbeddedMutation mutation, Duration ti
 void EmbeddedControlPlane::Get(Table table, std::string_view key, Duration timeout,
                                GetCallback done) {
   if (Status valid = ValidateKey(key); !valid.ok()) {
-    return state_->Refuse(StatusOr<Record>(valid), [done = std::move(done)](EmbeddedReply reply) {
-      done(std::get<StatusOr<Record>>(std::move(reply)));
-    });
+    return state_->Refuse(StatusOr<Record>(valid), Unwrapping(std::move(done)));
   }
   const Status late = absl::DeadlineExceededError("no answer in time");
   state_->Submit(EmbeddedRead{table, std::string(key), false}, StatusOr<Record>(late), timeout,
-                 [done = std::move(done)](EmbeddedReply reply) {
-                   done(std::get<StatusOr<Record>>(std::move(reply)));
-                 });
+                 Unwrapping(std::move(done)));
 }
 
 void EmbeddedControlPlane::Create(Table table, std::string_view key, std::string value,
@@ -209,19 +208,13 @@ void EmbeddedControlPlane::List(Table table, std::string_view prefix, Duration t
                                 ListCallback done) {
   const Status late = absl::DeadlineExceededError("no answer in time");
   state_->Submit(EmbeddedRead{table, std::string(prefix), true},
-                 StatusOr<std::vector<Record>>(late), timeout,
-                 [done = std::move(done)](EmbeddedReply reply) {
-                   done(std::get<StatusOr<std::vector<Record>>>(std::move(reply)));
-                 });
+                 StatusOr<std::vector<Record>>(late), timeout, Unwrapping(std::move(done)));
 }
 
 void EmbeddedControlPlane::CountRecords(Table table, Duration timeout, CountCallback done) {
   const Status late = absl::DeadlineExceededError("no answer in time");
   state_->Submit(EmbeddedRead{.table = table, .key = {}, .count = true},
-                 StatusOr<RecordCount>(late), timeout,
-                 [done = std::move(done)](EmbeddedReply reply) {
-                   done(std::get<StatusOr<RecordCount>>(std::move(reply)));
-                 });
+                 StatusOr<RecordCount>(late), timeout, Unwrapping(std::move(done)));
 }
 
 std::unique_ptr<WatchHandle> EmbeddedControlPlane::Watch(Table table, std::string_view prefix,

@@ -138,9 +138,11 @@ class EtcdControlPlane::Session {
     io_->Stop();
   }
 
-  void Get(Table table, std::string key, Time deadline, GetCallback done) {
-    io_->Post([this, table, key = std::move(key), deadline, done = std::move(done)]() mutable {
-      records_.Get(table, key, deadline, std::move(done));
+  // Calls a method of EtcdRecords on the thread. The arguments are copied, or moved.
+  template <typename Method, typename... Arguments>
+  void Post(Method method, Arguments&&... arguments) {
+    io_->Post([this, method, ... kept = std::forward<Arguments>(arguments)]() mutable {
+      (records_.*method)(std::move(kept)...);
     });
   }
 
@@ -149,25 +151,6 @@ class EtcdControlPlane::Session {
       const bool is_lease = mutation.table == Table::kLease;
       records_.Write(std::move(mutation), deadline, std::move(done));
       if (is_lease) sweeper_.Start();  // only planes that hold leases sweep
-    });
-  }
-
-  void WriteAll(std::vector<Record> records, Time deadline, UpdateAllCallback done) {
-    io_->Post([this, records = std::move(records), deadline, done = std::move(done)]() mutable {
-      records_.WriteAll(std::move(records), deadline, std::move(done));
-    });
-  }
-
-  void List(Table table, std::string prefix, Time deadline, ListCallback done) {
-    io_->Post(
-        [this, table, prefix = std::move(prefix), deadline, done = std::move(done)]() mutable {
-          records_.List(table, prefix, deadline, std::move(done));
-        });
-  }
-
-  void Count(Table table, Time deadline, CountCallback done) {
-    io_->Post([this, table, deadline, done = std::move(done)]() mutable {
-      records_.Count(table, deadline, std::move(done));
     });
   }
 
@@ -276,7 +259,8 @@ EtcdControlPlane::~EtcdControlPlane() {
 }
 
 void EtcdControlPlane::Get(Table table, std::string_view key, Duration timeout, GetCallback done) {
-  session_->Get(table, std::string(key), DeadlineAfter(timeout), std::move(done));
+  session_->Post(&EtcdRecords::Get, table, std::string(key), DeadlineAfter(timeout),
+                 std::move(done));
 }
 
 void EtcdControlPlane::Create(Table table, std::string_view key, std::string value,
@@ -293,7 +277,8 @@ void EtcdControlPlane::Update(Table table, std::string_view key, std::string val
 
 void EtcdControlPlane::UpdateAll(std::vector<Record> records, Duration timeout,
                                  UpdateAllCallback done) {
-  session_->WriteAll(std::move(records), DeadlineAfter(timeout), std::move(done));
+  session_->Post(&EtcdRecords::WriteAll, std::move(records), DeadlineAfter(timeout),
+                 std::move(done));
 }
 
 void EtcdControlPlane::Delete(Table table, std::string_view key, uint64_t expected,
@@ -304,7 +289,8 @@ void EtcdControlPlane::Delete(Table table, std::string_view key, uint64_t expect
 
 void EtcdControlPlane::List(Table table, std::string_view prefix, Duration timeout,
                             ListCallback done) {
-  session_->List(table, std::string(prefix), DeadlineAfter(timeout), std::move(done));
+  session_->Post(&EtcdRecords::List, table, std::string(prefix), DeadlineAfter(timeout),
+                 std::move(done));
 }
 
 std::unique_ptr<WatchHandle> EtcdControlPlane::Watch(Table table, std::string_view prefix,
@@ -313,7 +299,7 @@ std::unique_ptr<WatchHandle> EtcdControlPlane::Watch(Table table, std::string_vi
 }
 
 void EtcdControlPlane::CountRecords(Table table, Duration timeout, CountCallback done) {
-  session_->Count(table, DeadlineAfter(timeout), std::move(done));
+  session_->Post(&EtcdRecords::Count, table, DeadlineAfter(timeout), std::move(done));
 }
 
 void EtcdControlPlane::Scan(Table table, std::string_view cursor, Duration timeout,

@@ -258,14 +258,9 @@ StatusOr<int64_t> ParseTokenExpiry(std::string_view token) {
   const size_t begin = token.find('.') + 1;  // 0 if there is none
   const size_t end = token.find('.', begin);
   std::optional<json::object> claims;
-  if (begin > 0 && end != std::string_view::npos) {
-    std::string base64(token.substr(begin, end - begin));
-    std::ranges::replace(base64, '-', '+');
-    std::ranges::replace(base64, '_', '/');
-    base64.resize((base64.size() + 3) / 4 * 4, '=');
-    if (const StatusOr<std::string> text = DecodeBase64(base64); text.ok()) {
-      claims = ParseObject(*text);
-    }
+  if (std::string text; begin > 0 && end != std::string_view::npos &&
+                        absl::WebSafeBase64Unescape({token.data() + begin, end - begin}, &text)) {
+    claims = ParseObject(text);
   }
   if (!claims) return absl::DataLossError("not a JSON Web Token");
   return static_cast<int64_t>(NumberOf(*claims, "exp"));

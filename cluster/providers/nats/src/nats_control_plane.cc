@@ -69,12 +69,14 @@ void NatsControlPlane::Get(Table table, std::string_view key, Duration timeout, 
 
 void NatsControlPlane::Create(Table table, std::string_view key, std::string value,
                               Duration timeout, CasCallback done) {
-  session_->Create(table, std::string(key), std::move(value), timeout, std::move(done));
+  session_->Mutate(table, {std::string(key), std::move(value), 0}, /*creates=*/true, timeout,
+                   std::move(done));
 }
 
 void NatsControlPlane::Update(Table table, std::string_view key, std::string value,
                               uint64_t expected, Duration timeout, CasCallback done) {
-  session_->Mutate(table, {std::string(key), std::move(value), expected}, timeout, std::move(done));
+  session_->Mutate(table, {std::string(key), std::move(value), expected}, /*creates=*/false,
+                   timeout, std::move(done));
 }
 
 Status NatsControlPlane::CheckUpdateAll() { return session_->CheckUpdateAll(); }
@@ -91,7 +93,8 @@ void NatsControlPlane::UpdateAll(std::vector<Record> records, Duration timeout,
 
 void NatsControlPlane::Delete(Table table, std::string_view key, uint64_t expected,
                               Duration timeout, CasCallback done) {
-  session_->Mutate(table, {std::string(key), std::nullopt, expected}, timeout, std::move(done));
+  session_->Mutate(table, {std::string(key), std::nullopt, expected}, /*creates=*/false, timeout,
+                   std::move(done));
 }
 
 void NatsControlPlane::List(Table table, std::string_view prefix, Duration timeout,

@@ -365,21 +365,22 @@ void NatsControlPlane::Session::OnTrouble(const std::string& words) {
                        {{"servers", servers_}, {"why", why}});
 }
 
-void NatsControlPlane::Session::Mutate(Table table, NatsMutation mutation, Duration timeout,
-                                       CasCallback done) {
-  loop_.Post(
-      [this, table, mutation = std::move(mutation), timeout, done = std::move(done)]() mutable {
-        if (Status valid = ValidateKey(mutation.key); !valid.ok()) {
-          return done({CasOutcome::kUnsent, 0, std::string(valid.message())});
-        }
-        // For JetStream an expected sequence of 0 means "no message". Here it cannot match, because
-        // no record has revision 0.
-        if (mutation.expected == 0)
-          return done({CasOutcome::kRefused, 0, "no record is at revision 0"});
-        done = Observed(bucket(table), mutation.key, std::move(done));
-        writer_.Write(bucket(table), std::move(mutation), TimeAfter(loop_.clock().Now(), timeout),
-                      std::move(done));
-      });
+void NatsControlPlane::Session::Mutate(Table table, NatsMutation mutation, bool creates,
+                                       Duration timeout, CasCallback done) {
+  loop_.Post([this, table, mutation = std::move(mutation), creates, timeout,
+              done = std::move(done)]() mutable {
+    if (Status valid = ValidateKey(mutation.key); !valid.ok()) {
+      return done({CasOutcome::kUnsent, 0, std::string(valid.message())});
+    }
+    // For JetStream an expected sequence of 0 means "no message". Here it cannot match, because
+    // no record has revision 0.
+    if (mutation.expected == 0 && !creates)
+      return done({CasOutcome::kRefused, 0, "no record is at revision 0"});
+    done = Observed(bucket(table), mutation.key, std::move(done));
+    const auto write = creates ? &NatsWriter::Create : &NatsWriter::Write;
+    (writer_.*write)(bucket(table), std::move(mutation), TimeAfter(loop_.clock().Now(), timeout),
+                     std::move(done));
+  });
 }
 
 void NatsControlPlane::Session::UpdateAll(std::vector<Record> records, Duration timeout,
@@ -393,20 +394,6 @@ void NatsControlPlane::Session::UpdateAll(std::vector<Record> records, Duration 
     batcher_.Add({std::move(records), TimeAfter(loop_.clock().Now(), timeout),
                   Observed(bucket(Table::kState), "", std::move(done))});
   });
-}
-
-void NatsControlPlane::Session::Create(Table table, std::string key, std::string value,
-                                       Duration timeout, CasCallback done) {
-  NatsMutation mutation{std::move(key), std::move(value), 0};
-  loop_.Post(
-      [this, table, mutation = std::move(mutation), timeout, done = std::move(done)]() mutable {
-        if (Status valid = ValidateKey(mutation.key); !valid.ok()) {
-          return done({CasOutcome::kUnsent, 0, std::string(valid.message())});
-        }
-        done = Observed(bucket(table), mutation.key, std::move(done));
-        writer_.Create(bucket(table), std::move(mutation), TimeAfter(loop_.clock().Now(), timeout),
-                       std::move(done));
-      });
 }
 
 void NatsControlPlane::Session::Get(Table table, std::string key, Duration timeout,

@@ -44,8 +44,7 @@ class NatsControlPlane::Session {
   Status Open();
 
   // These methods may be called on any thread.
-  void Mutate(Table table, NatsMutation mutation, Duration timeout, CasCallback done);
-  void Create(Table table, std::string key, std::string value, Duration timeout, CasCallback done);
+  void Mutate(Table table, NatsMutation mutation, bool creates, Duration timeout, CasCallback done);
   Status CheckUpdateAll() const { return batcher_.Check(); }
   void UpdateAll(std::vector<Record> records, Duration timeout, CasCallback done);
   void Get(Table table, std::string key, Duration timeout, GetCallback done);
