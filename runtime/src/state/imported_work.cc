@@ -4,9 +4,8 @@
 #include <functional>
 #include <utility>
 
-#include <absl/synchronization/notification.h>
-
 #include "quern/runtime/codec.h"
+#include "state/audit_calls.h"
 
 namespace quern::internal {
 namespace {
@@ -18,33 +17,17 @@ constexpr int kWorkListTriesMax = 10;
 // Returns true if it has changed the record.
 using WorkChange = std::function<bool(ImportedWork&)>;
 
-template <typename T, typename Start>
-StatusOr<T> BlockForAnswer(Start start) {
-  StatusOr<T> answer;
-  absl::Notification answered;
-  start([&](StatusOr<T> result) {
-    answer = std::move(result);
-    answered.Notify();
-  });
-  answered.WaitForNotification();
-  return answer;
-}
-
 Status TryWorkChange(StateCatalog& to, const GrainId& id, Duration timeout,
                      const WorkChange& change) {
-  const auto found = BlockForAnswer<StoredState>([&](auto done) { to.Find(id, timeout, done); });
+  const AuditCalls calls{.store = to.store(), .catalog = &to, .timeout = timeout};
+  const StatusOr<StoredState> found = calls.Find(id);
   if (!found.ok()) return found.status();
-  const auto claimed = BlockForAnswer<ClaimedState>(
-      [&](auto done) { to.store().Claim(id, found->epoch, timeout, done); });
+  const StatusOr<ClaimedState> claimed = calls.Claim(id, found->epoch);
   if (!claimed.ok()) return claimed.status();
   ImportedWork work;
   Status read = DerivedCodec<ImportedWork>::Decode(claimed->snapshot.data, &work);
   if (!read.ok() || !change(work)) return read;
-  StateSnapshot snapshot;
-  snapshot.schema_version = 1;
-  DerivedCodec<ImportedWork>::Encode(work, &snapshot.data);
-  const auto save = [&](auto done) { to.store().Save(claimed->claim, snapshot, timeout, done); };
-  return BlockForAnswer<StateClaim>(save).status();
+  return calls.Save(claimed->claim, AuditCalls::Encode(work)).status();
 }
 
 Status ChangeWork(StateCatalog& to, uint32_t number, Duration timeout, const WorkChange& change) {
