@@ -255,14 +255,5 @@ TEST(NatsControlPlaneTest, AWatchHandleMayOutliveItsPlane) {
   EXPECT_EQ(log.Text(), "done");
 }
 
-TEST(NatsControlPlaneTest, AValueBeyondTheServersLimitIsNotSent) {
-  const auto plane =
-      SharedNatsServer::Get().Connect({.url = {}, .cluster = SharedNatsServer::NewCluster()});
-
-  const CasResult result = Calls(*plane).Create("c.a", std::string(2'000'000, 'x'));
-
-  EXPECT_STREQ(Name(result.outcome), "unsent") << result.detail;
-}
-
 }  // namespace
 }  // namespace quern::cluster

@@ -201,25 +201,22 @@ TEST_F(NatsSecurityTest, FilesAreReadAgainForEachConnection) {
 
 // The client library would wait for such a server without a time limit.
 TEST_F(NatsSecurityTest, AServerThatFallsSilentDuringTheHandshakeOrTheLoginIsGivenUp) {
+  const SilentServer without_tls({}, /*tls=*/false);
   const SilentServer before_the_handshake;
   const SilentServer after_it(authority_.Issue({.name = "server", .hosts = kThisHost}));
   const NatsSecurity security{.ca_file = authority_.file()};
 
   auto connecting = std::async(std::launch::async,
                                [&] { return Connected(before_the_handshake.url(), security, 5s); });
+  auto greeted =
+      std::async(std::launch::async, [&] { return Connected(without_tls.url(), {}, 6s); });
   const Status login = Connected(after_it.url(), security, 5s);
   const Status handshake = connecting.get();
+  const Status plain_login = greeted.get();
 
   EXPECT_TRUE(Says(handshake, "does not continue the TLS handshake")) << handshake;
   EXPECT_TRUE(Says(login, "the login failed")) << login;
-}
-
-TEST_F(NatsSecurityTest, AServerWithoutTlsThatOnlyGreetsIsGivenUp) {
-  const SilentServer server({}, /*tls=*/false);
-
-  const Status login = Connected(server.url(), {}, 6s);
-
-  EXPECT_TRUE(Says(login, "the login failed")) << login;
+  EXPECT_TRUE(Says(plain_login, "the login failed")) << plain_login;
 }
 
 TEST(NatsCredentialsTest, ATokenMayHaveAnEncodedColon) {

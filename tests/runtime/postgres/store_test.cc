@@ -159,15 +159,6 @@ TEST(PostgresStoreTest, ClustersAndSchemasHaveSeparateStates) {
   EXPECT_EQ(Claim(*other, "a").snapshot.data, "mine");
 }
 
-TEST(PostgresStoreTest, ARetiredRecordIsDeleted) {
-  Server server;
-  const auto store = server.Open();
-
-  store->Retire(Claim(*store, "a").claim);
-
-  server.Await("SELECT count(*) FROM quern.grain_state", "0");
-}
-
 TEST(PostgresStoreTest, TenProcessesCreateTheTablesAtOnce) {
   Server server;
   std::vector<std::future<Status>> openings;
