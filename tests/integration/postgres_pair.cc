@@ -5,6 +5,8 @@
 //   kill      sends SIGKILL to each process of the primary
 //   restart   starts it again
 //   promote   makes the standby the primary
+//
+// With standby=no it runs only the primary, until it reads a line.
 
 #include <chrono>
 #include <iostream>
@@ -37,6 +39,11 @@ int Run(const Options& arguments) {
     return 1;
   }
   LocalPostgres& first = **primary;
+  if (arguments.Text("standby") == "no") {
+    std::cout << "url " << first.url() << std::endl;
+    std::cin.get();
+    return 0;
+  }
   const auto standby =
       LocalPostgres::Start({.folder = folder + "/standby", .primary = &first}).value();
   if (!RunSql(first, "ALTER SYSTEM SET synchronous_standby_names = '*'")) return 1;

@@ -45,7 +45,7 @@ class BankWorld(World):
     def postgres(self) -> str:
         """Returns the URL of a new database."""
         self.folder.chmod(0o711)  # under root, the server runs as another user
-        process = self.start(os.path.abspath(os.environ["QUERN_COMPAT_POSTGRES"]), f"folder={self.folder}",
+        process = self.start(os.path.abspath(os.environ["QUERN_COMPAT_POSTGRES"]), f"folder={self.folder}", "standby=no",
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.callback(process.communicate, "end\n", PATIENCE)
         return words_after("url", process)[0]
