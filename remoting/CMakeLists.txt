@@ -25,8 +25,6 @@ quern_cc_library(
   HDRS
     include/quern/remoting/asio_io.h
     include/quern/remoting/internal/address.h
-    include/quern/remoting/internal/close_on_exec.h
-    include/quern/remoting/internal/login_watch.h
     include/quern/remoting/limits.h
     include/quern/remoting/network.h
     include/quern/remoting/security.h
@@ -36,7 +34,6 @@ quern_cc_library(
     include/quern/remoting/internal/end_requests.h
     include/quern/remoting/internal/lane_losses.h
     include/quern/remoting/internal/link.h
-    include/quern/remoting/internal/openssl_failure.h
     include/quern/remoting/internal/trial_handshake.h
     include/quern/remoting/internal/reloaded.h
     include/quern/remoting/internal/socket.h

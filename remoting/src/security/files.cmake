@@ -1,4 +1,4 @@
-list(APPEND hdrs include/quern/remoting/internal/node_keys.h include/quern/remoting/internal/tls_watch.h)
+list(APPEND hdrs include/quern/remoting/internal/node_keys.h)
 list(APPEND srcs src/security/security.cc)
 if(QUERN_BUILD_TLS)
   list(APPEND private_deps quern::support_tls)
