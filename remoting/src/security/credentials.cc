@@ -1,7 +1,5 @@
 #include "security/credentials.h"
 
-#include <sys/stat.h>
-
 #include <chrono>
 #include <utility>
 
@@ -75,20 +73,9 @@ StatusOr<std::unique_ptr<Credentials>> Credentials::Load(SecurityOptions options
   return credentials;
 }
 
-std::vector<Credentials::Stamp> Credentials::ReadStamps() const {
-  std::vector<Stamp> stamps;
-  for (const std::string* file : {&options_.key_file, &options_.certificate_file,
-                                  &options_.private_key_file, &options_.ca_file}) {
-    struct stat info{};
-    if (!file->empty() && ::stat(file->c_str(), &info) == 0) {
-      stamps.push_back({.inode = info.st_ino,
-                        .bytes = info.st_size,
-                        .changed_ns = info.st_ctim.tv_sec * 1'000'000'000 + info.st_ctim.tv_nsec});
-    } else {
-      stamps.emplace_back();
-    }
-  }
-  return stamps;
+std::vector<FileStamp> Credentials::ReadStamps() const {
+  return {FileStamp::Of(options_.key_file), FileStamp::Of(options_.certificate_file),
+          FileStamp::Of(options_.private_key_file), FileStamp::Of(options_.ca_file)};
 }
 
 std::shared_ptr<const TlsContext> Credentials::Current() {
@@ -101,7 +88,7 @@ std::shared_ptr<const TlsContext> Credentials::Current() {
 }
 
 void Credentials::Reload() {
-  std::vector<Stamp> stamps = ReadStamps();
+  std::vector<FileStamp> stamps = ReadStamps();
   const bool changed = stamps != stamps_;
   if (!changed && outcome_.ok()) return;
   stamps_ = std::move(stamps);

@@ -11,13 +11,11 @@
 #ifndef QUERN_REMOTING_SRC_SECURITY_CREDENTIALS_H_
 #define QUERN_REMOTING_SRC_SECURITY_CREDENTIALS_H_
 
-#include <sys/types.h>
-
-#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "quern/remoting/internal/reloaded.h"
 #include "quern/remoting/security.h"
 #include "quern/runtime/clock.h"
 #include "quern/runtime/logger.h"
@@ -43,16 +41,8 @@ class Credentials {
   std::unique_ptr<Proof> NewProof(TlsGrounds grounds);
 
  private:
-  // Identifies the contents of a file.
-  struct Stamp {
-    ino_t inode = 0;
-    off_t bytes = 0;
-    int64_t changed_ns = 0;
-    bool operator==(const Stamp&) const = default;
-  };
-
   Credentials(SecurityOptions options, PeerIdentity self, Clock& clock, Logger& logger);
-  std::vector<Stamp> ReadStamps() const;
+  std::vector<FileStamp> ReadStamps() const;
   void Reload();
 
   const SecurityOptions options_;
@@ -60,8 +50,8 @@ class Credentials {
   Clock& clock_;
   Logger& logger_;
   std::shared_ptr<const TlsContext> current_;
-  std::vector<Stamp> stamps_;  // of the contents that were tried last
-  Status outcome_;             // of that attempt
+  std::vector<FileStamp> stamps_;  // of the contents that were tried last
+  Status outcome_;                 // of that attempt
   Time looked_at_{};
 };
 

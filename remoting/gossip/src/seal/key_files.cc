@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -28,14 +27,12 @@ StatusOr<std::vector<Secret>> ReadKeys(const std::string& path, size_t bytes) {
 }  // namespace
 
 std::optional<StatusOr<std::vector<Secret>>> WatchedKeyFile::ReadIfChanged() {
-  struct stat info{};
-  if (::stat(path_.c_str(), &info) != 0) info = {};
-  const Stamp stamp(info.st_ino, info.st_size, info.st_ctim.tv_sec, info.st_ctim.tv_nsec);
+  const auto stamp = remoting::FileStamp::Of(path_);
   if (std::exchange(stamp_, stamp) == stamp) return std::nullopt;
-  StatusOr<std::vector<Secret>> keys = ReadKeys(path_, static_cast<size_t>(info.st_size));
+  StatusOr<std::vector<Secret>> keys = ReadKeys(path_, static_cast<size_t>(stamp.bytes));
   if (keys.ok()) return keys;
   // A file that exists may be readable later, for example when a descriptor is free.
-  if (absl::IsNotFound(keys.status()) && info.st_ino != 0) stamp_.reset();
+  if (absl::IsNotFound(keys.status()) && stamp.inode != 0) stamp_.reset();
   return Status(keys.status().code(),
                 "key_file \"" + path_ + "\": " + std::string(keys.status().message()));
 }

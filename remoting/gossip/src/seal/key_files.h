@@ -9,10 +9,10 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "quern/remoting/internal/reloaded.h"
 #include "quern/runtime/status.h"
 #include "quern/support/fd.h"
 #include "seal/crypto.h"
@@ -29,10 +29,8 @@ class WatchedKeyFile {
   std::optional<StatusOr<std::vector<Secret>>> ReadIfChanged();
 
  private:
-  using Stamp = std::tuple<uint64_t, int64_t, int64_t, int64_t>;  // inode, size, time of change
-
   const std::string path_;
-  std::optional<Stamp> stamp_;
+  std::optional<remoting::FileStamp> stamp_;
 };
 
 // A key file in memory (memfd_create(2)) with the keys of passphrases. Connections and datagrams read

@@ -16,6 +16,21 @@
 
 namespace quern::remoting {
 
+// Identifies the contents of a file. All fields are 0 if there is no such file.
+struct FileStamp {
+  static FileStamp Of(const std::string& file) {
+    struct stat info{};
+    if (file.empty() || ::stat(file.c_str(), &info) != 0) return {};
+    return {info.st_ino, info.st_size, info.st_ctim.tv_sec, info.st_ctim.tv_nsec};
+  }
+  bool operator==(const FileStamp&) const = default;
+
+  ino_t inode = 0;
+  off_t bytes = 0;
+  int64_t changed_s = 0;
+  int64_t changed_ns = 0;
+};
+
 template <typename T>
 class Reloaded {
  public:
@@ -26,7 +41,8 @@ class Reloaded {
 
   // Loads the value unless it is up to date. After a failure the previous one stays.
   Status Refresh() {
-    std::vector<int64_t> stamps = ReadStamps();  // first, so that no change is missed
+    std::vector<FileStamp> stamps;  // first, so that no change is missed
+    for (const std::string& file : files_) stamps.push_back(FileStamp::Of(file));
     if (value_ != nullptr && stamps == stamps_) return absl::OkStatus();
     StatusOr<std::unique_ptr<T>> loaded = load_();
     if (!loaded.ok()) return loaded.status();
@@ -39,22 +55,9 @@ class Reloaded {
   const T* operator->() const { return value_.get(); }
 
  private:
-  std::vector<int64_t> ReadStamps() const {
-    std::vector<int64_t> stamps;
-    for (const std::string& file : files_) {
-      struct stat info{};
-      if (file.empty() || ::stat(file.c_str(), &info) != 0) continue;
-      stamps.push_back(static_cast<int64_t>(info.st_ino));
-      stamps.push_back(info.st_size);
-      stamps.push_back(info.st_ctim.tv_sec);
-      stamps.push_back(info.st_ctim.tv_nsec);
-    }
-    return stamps;
-  }
-
   const std::vector<std::string> files_;
   const Load load_;
-  std::vector<int64_t> stamps_;
+  std::vector<FileStamp> stamps_;
   std::unique_ptr<T> value_;
 };
 
