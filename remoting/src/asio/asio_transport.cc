@@ -191,7 +191,7 @@ void AsioTransport::Accept(Fd fd, const AcceptCallback& on_accept) {
 
 std::unique_ptr<AsioStream> AsioTransport::NewStream(Fd fd) {
   QUERN_DCHECK(executor_.IsCallerSerialized());
-  ApplySocketOptions(fd.get(), options_.sockets, SocketRole::kConnection).IgnoreError();
+  if (options_.sockets.no_delay) SetNoDelay(fd.get());
   const auto& loops = options_.socket_loops;
   if (loops.empty()) return std::make_unique<DirectStream>(executor_, std::move(fd));
   EventLoop& loop = *loops[ThreadOf(streams_made_++, loops.size())];

@@ -78,6 +78,25 @@ std::string BindErrorText(int error) {
   return ErrorText(error);
 }
 
+// Sets the options of a listener, which is bound already.
+Status ApplySocketOptions(int fd, const SocketOptions& options) {
+  const auto refused = [](const char* option) {
+    const std::string why = ErrorText(errno);
+    return absl::UnavailableError("the kernel refuses sockets." + std::string(option) + " (" + why +
+                                  "); leave it at its default");
+  };
+  if (options.acceptors > 1 && !SetOption(fd, SOL_SOCKET, SO_REUSEPORT, 1)) {
+    return refused("acceptors");
+  }
+  if (options.fast_open && !SetOption(fd, IPPROTO_TCP, TCP_FASTOPEN, limits::kListenBacklog)) {
+    return refused("fast_open");
+  }
+  if (options.defer_accept && !SetOption(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, kDeferAcceptSeconds)) {
+    return refused("defer_accept");
+  }
+  return absl::OkStatus();
+}
+
 // The first socket of a port gets SO_REUSEPORT only after bind(). Otherwise a node would silently
 // join the listeners of another node, and get a part of its connections.
 enum class Port { kFree, kOfFirstSocket };
@@ -95,7 +114,7 @@ StatusOr<Fd> NewListener(const SocketAddress& address, const SocketOptions& opti
   if (::bind(fd->get(), address.get(), address.bytes) != 0) return failed();
   // A connection needs the right to write to the file (unix(7)), and until listen() all are refused.
   if (address.IsUnix() && ::chmod(PathOf(address).c_str(), kSocketFileMode) != 0) return failed();
-  const Status set = ApplySocketOptions(fd->get(), options, SocketRole::kListener);
+  const Status set = ApplySocketOptions(fd->get(), options);
   if (!set.ok()) return set;
   if (::listen(fd->get(), limits::kListenBacklog) != 0) return failed();
   return fd;
@@ -232,28 +251,6 @@ void SetNoDelay(int fd) { SetOption(fd, IPPROTO_TCP, TCP_NODELAY, 1); }
 
 bool SetOption(int fd, int level, int name, int value) {
   return ::setsockopt(fd, level, name, &value, sizeof value) == 0;
-}
-
-Status ApplySocketOptions(int fd, const SocketOptions& options, SocketRole role) {
-  if (role == SocketRole::kConnection) {
-    if (options.no_delay) SetNoDelay(fd);
-    return absl::OkStatus();
-  }
-  const auto refused = [](const char* option) {
-    const std::string why = ErrorText(errno);
-    return absl::UnavailableError("the kernel refuses sockets." + std::string(option) + " (" + why +
-                                  "); leave it at its default");
-  };
-  if (options.acceptors > 1 && !SetOption(fd, SOL_SOCKET, SO_REUSEPORT, 1)) {
-    return refused("acceptors");
-  }
-  if (options.fast_open && !SetOption(fd, IPPROTO_TCP, TCP_FASTOPEN, limits::kListenBacklog)) {
-    return refused("fast_open");
-  }
-  if (options.defer_accept && !SetOption(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, kDeferAcceptSeconds)) {
-    return refused("defer_accept");
-  }
-  return absl::OkStatus();
 }
 
 std::string ErrorText(int error) {

@@ -79,12 +79,6 @@ void SetNoDelay(int fd);
 // Calls setsockopt(). Returns false, and leaves errno set, if the kernel refuses.
 bool SetOption(int fd, int level, int name, int value);
 
-enum class SocketRole { kListener, kConnection };
-
-// Sets those of `options` that concern a socket in this role. A listener must be bound already.
-//   UNAVAILABLE  The kernel refuses an option of a listener.
-Status ApplySocketOptions(int fd, const SocketOptions& options, SocketRole role);
-
 // Returns the kernel's text for `error`, to be used within a sentence: "connection refused".
 std::string ErrorText(int error);
 
