@@ -5,14 +5,9 @@
 namespace quern::testing {
 
 SimHost& SimFabric::Host(const std::string& address) {
-  std::shared_ptr<SimHost>& host = hosts_[address];
-  if (host == nullptr) host = std::make_shared<SimHost>();
+  std::unique_ptr<SimHost>& host = hosts_[address];
+  if (host == nullptr) host = std::make_unique<SimHost>();
   return *host;
-}
-
-void SimFabric::Alias(const std::string& alias, const std::string& address) {
-  Host(address);
-  hosts_.emplace(alias, std::shared_ptr(hosts_.at(address)));
 }
 
 void SimFabric::Block(const std::string& from, const std::string& to) {

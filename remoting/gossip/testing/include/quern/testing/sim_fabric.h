@@ -64,9 +64,6 @@ class SimFabric {
   // Returns the host with this address, which exists from then on.
   SimHost& Host(const std::string& address);
 
-  // Makes `alias` lead to the host with `address`, as a name or a tunnel does.
-  void Alias(const std::string& alias, const std::string& address);
-
   // Blocks one direction between two hosts.
   void Block(const std::string& from, const std::string& to);
 
@@ -87,7 +84,7 @@ class SimFabric {
   const std::unique_ptr<Random> random_;
   SimFaults faults_;
   Filter filter_;
-  absl::flat_hash_map<std::string, std::shared_ptr<SimHost>> hosts_;  // aliases share a host
+  absl::flat_hash_map<std::string, std::unique_ptr<SimHost>> hosts_;  // hosts never move
   absl::flat_hash_set<std::pair<const SimHost*, const SimHost*>> blocked_;
 };
 
