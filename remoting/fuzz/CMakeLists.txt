@@ -7,11 +7,18 @@ function(quern_remoting_fuzz name)
   target_link_options(quern_${name}_fuzz PRIVATE -fsanitize=fuzzer)
 endfunction()
 
-quern_remoting_fuzz(chunk chunk_fuzz.cc chunk_fuzz_main.cc)
+# A target whose entry point only calls `entry`, which NAME_fuzz.h declares. Gossip uses it, too.
+function(quern_plain_fuzz name entry)
+  quern_remoting_fuzz(${name} ${name}_fuzz.cc ${PROJECT_SOURCE_DIR}/remoting/fuzz/fuzz_main.cc)
+  target_compile_definitions(quern_${name}_fuzz PRIVATE QUERN_FUZZ_FUNCTION=${entry}
+                                                        QUERN_FUZZ_HEADER="${CMAKE_CURRENT_SOURCE_DIR}/${name}_fuzz.h")
+endfunction()
+
+quern_plain_fuzz(chunk quern::remoting::FuzzChunks)
 target_link_libraries(quern_chunk_fuzz PRIVATE quern::remoting_testing absl::flat_hash_map)
-quern_remoting_fuzz(compression compression_fuzz.cc compression_fuzz_main.cc)
-quern_remoting_fuzz(connection connection_fuzz.cc fuzz_main.cc)
-quern_remoting_fuzz(stream stream_fuzz.cc stream_fuzz_main.cc)
+quern_plain_fuzz(compression quern::remoting::FuzzCompression)
+quern_plain_fuzz(connection quern::remoting::FuzzConnection)
+quern_plain_fuzz(stream quern::remoting::FuzzStream)
 if(QUERN_BUILD_TLS)
   quern_remoting_fuzz(tls tls_fuzz.cc tls_fuzz_main.cc)
   target_link_libraries(quern_tls_fuzz PRIVATE quern::support_tls OpenSSL::SSL)
