@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstring>
 #include <map>
 #include <memory>
 #include <string>
@@ -36,7 +37,10 @@ UserMessage For(const std::string& kind, int key, std::string body) {
 std::string Noise(size_t bytes) {
   const auto random = SeededRandom(bytes);
   std::string text(bytes, '\0');
-  for (char& c : text) c = static_cast<char>(random->Next());
+  for (size_t at = 0; at < bytes; at += sizeof(uint64_t)) {
+    const uint64_t word = random->Next();
+    std::memcpy(&text[at], &word, std::min(sizeof word, bytes - at));
+  }
   return text;
 }
 

@@ -9,7 +9,6 @@
 
 #include "compression/algorithms.h"
 #include "frame/frame_compression.h"
-#include "run_length_compressor.h"
 
 namespace quern::remoting {
 namespace {
@@ -20,7 +19,7 @@ std::shared_ptr<const Compressor> Named(std::string_view name) {
   for (const auto& compressor : BuiltInCompressors()) {
     if (compressor->name() == name) return compressor;
   }
-  return name == "runs" ? std::make_shared<RunLengthCompressor>() : nullptr;
+  return nullptr;
 }
 
 // Returns `bytes` arbitrary bytes, each repeated `run` times.
@@ -57,7 +56,7 @@ class CompressorTest : public testing::TestWithParam<const char*> {
   const std::string text_ = Text(2000);
 };
 
-INSTANTIATE_TEST_SUITE_P(All, CompressorTest, testing::Values("zstd", "brotli", "gzip", "runs"),
+INSTANTIATE_TEST_SUITE_P(All, CompressorTest, testing::Values("zstd", "brotli", "gzip"),
                          [](const auto& test) { return test.param; });
 #ifdef QUERN_WITH_SNAPPY
 INSTANTIATE_TEST_SUITE_P(Optional, CompressorTest, testing::Values("snappy"),
@@ -175,9 +174,11 @@ TEST(BuiltInCompressorsTest, SnappyIsUsedOnlyIfWantedAndKnownToThePeer) {
 }
 
 TEST(BuiltInCompressorsTest, SnappyLeavesItsPlaceToAProgramThatUsesAllOthers) {
-  struct Numbered : RunLengthCompressor {
+  struct Numbered : Compressor {
     explicit Numbered(size_t number) : text("own-" + std::to_string(number)) {}
     std::string_view name() const override { return text; }
+    size_t Compress(std::string_view, std::span<char>) const override { return 0; }
+    Status Decompress(std::string_view, std::span<char>) const override { return {}; }
     std::string text;
   };
   WireOptions wire;
