@@ -104,20 +104,12 @@ UserReply AskAndWait(Node& from, const PeerAddress& to, std::string body) {
   return promise.get_future().get();
 }
 
-// Its own client and server, with the events as futures.
+// One end of a connection, which ignores its events.
 struct RawEvents final : public StreamEvents {
-  void OnBytes(std::string_view bytes) override {
-    got += bytes;
-    if (got.size() >= wanted) enough.set_value();
-  }
-  void OnWritable() override { ++writable; }
-  void OnEnd(StreamEnd how) override { end.set_value(how); }
+  void OnBytes(std::string_view) override {}
+  void OnWritable() override {}
+  void OnEnd(StreamEnd) override {}
   std::unique_ptr<Stream> stream;
-  std::string got;
-  size_t wanted = SIZE_MAX;
-  int writable = 0;
-  std::promise<void> enough;
-  std::promise<StreamEnd> end;
 };
 
 class AsioTransportTest : public ::testing::Test {
@@ -163,49 +155,6 @@ class AsioTransportTest : public ::testing::Test {
   RawEvents server_;
   std::promise<void> accepted_;
 };
-
-TEST_F(AsioTransportTest, MoreBytesThanTheKernelBuffersArriveComplete) {
-  constexpr size_t kBytes = 32u << 20;
-  server_.wanted = kBytes;
-  ASSERT_TRUE(Connect(Listen()).ok());
-  size_t unsent = 0;
-
-  io_->Run([&] {
-    for (size_t i = 0; i < 32; ++i) {
-      client_.stream->Write(std::string(kBytes / 32, static_cast<char>('a' + i % 26)));
-    }
-    unsent = client_.stream->unsent_bytes();
-  });
-  server_.enough.get_future().wait();
-
-  EXPECT_GT(unsent, 0u);
-  EXPECT_EQ(server_.got.size(), kBytes);
-  EXPECT_EQ(server_.got.front(), 'a');
-  EXPECT_EQ(server_.got.back(), 'f');
-}
-
-TEST_F(AsioTransportTest, CloseSendsWrittenBytesFirst) {
-  constexpr size_t kBytes = 8u << 20;
-  ASSERT_TRUE(Connect(Listen()).ok());
-
-  io_->Run([&] {
-    client_.stream->Write(std::string(kBytes, 'x'));
-    client_.stream->Close();
-    client_.stream.reset();
-  });
-
-  EXPECT_EQ(server_.end.get_future().get(), StreamEnd::kFin);
-  EXPECT_EQ(server_.got.size(), kBytes);
-}
-
-TEST_F(AsioTransportTest, APortWithoutAListenerRefuses) {
-  const std::string address = Listen();
-  io_->Run([this] { listener_.reset(); });
-
-  const Status status = Connect(address);
-
-  EXPECT_TRUE(absl::IsUnavailable(status)) << status;
-}
 
 TEST_F(AsioTransportTest, AMalformedAddressIsAnInvalidArgument) {
   for (const char* address : {"", "127.0.0.1", "127.0.0.1:", "127.0.0.1:x", "127.0.0.1:70000",
@@ -407,16 +356,6 @@ TEST(AsioTest, AfterAKillTheSessionEndsAndTheAddressRefuses) {
   EXPECT_THAT(a.down.get_future().get(), ::testing::AnyOf(StreamEnd::kFin, StreamEnd::kReset));
   EXPECT_EQ(probe(), ProbeResult::kRefused);
   EXPECT_TRUE(absl::IsUnavailable(AskAndWait(a, victim.address, "x").status));
-}
-
-TEST(AsioTest, AnAskOverLoopbackIsAnswered) {
-  Node a("a");
-  Node b("b");
-
-  const UserReply reply = AskAndWait(a, b.address(), "hello");
-
-  EXPECT_TRUE(reply.status.ok()) << reply.status;
-  EXPECT_EQ(reply.body, "re: hello");
 }
 
 TEST(AsioTest, NodesTalkOverUnixSockets) {

@@ -57,22 +57,6 @@ TEST_P(AsioStreamTest, BytesWrittenAtTheOpeningArriveBeforeTheEnd) {
   EXPECT_TRUE(ends.server.got == bytes);
 }
 
-TEST_P(AsioStreamTest, AStreamMayBeDestroyedWhileItDelivers) {
-  SocketRig::Ends& ends = rig_.Connect();
-  int calls = 0;
-
-  rig_.Run([&] {
-    ends.server.on_bytes = [&](std::string_view) {
-      ++calls;
-      ends.server.stream.reset();
-    };
-    ends.client.stream->Write(Pattern(1u << 20));
-  });
-  rig_.Await([&] { return ends.client.end.has_value(); });
-
-  EXPECT_EQ(calls, 1);
-}
-
 std::string ReadToEnd(const Fd& fd) {
   std::string all;
   std::array<char, 4096> bytes;

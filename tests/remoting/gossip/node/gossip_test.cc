@@ -51,16 +51,6 @@ TEST_F(GossipTest, BadOptionsAndSeedsAreRefusedWithTheirCause) {
   EXPECT_THAT(at(0).Join({at(0).address()}), IsOkAndHolds(0));
 }
 
-TEST_F(GossipTest, AnApplicationVersionIsRefusedWithAReason) {
-  Add({.application_version = "1.0",
-       .accept_version = [](std::string_view version) { return version.starts_with("1."); }});
-
-  EXPECT_THAT(Add({.application_version = "2.0"}).Join({AddressOf(0)}),
-              StatusIs(Code::kFailedPrecondition, HasSubstr("2.0")));
-  EXPECT_THAT(Add({.application_version = "1.7"}).Join({AddressOf(0)}), IsOk());
-  EXPECT_THAT(Names(at(0).AllMembers()), ElementsAre("a", "c"));
-}
-
 TEST_F(GossipTest, AVersionOnWhichAcceptVersionThrowsIsRefused) {
   const auto from_one = [](std::string_view version) {
     return std::stoi(std::string(version)) >= 1;

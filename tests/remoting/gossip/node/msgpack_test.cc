@@ -108,19 +108,6 @@ TEST(MsgpackCodecTest, SaysWhyAValueDoesNotFit) {
   EXPECT_THAT(Unpacked(FromHex("82a178900102")).status(), IsRefusedAs("not a string, at byte 5"));
 }
 
-TEST(MsgpackCodecTest, RefusesANumberThatDoesNotFitItsField) {
-  using Wide = std::map<std::string, std::vector<int64_t>>;
-  using Narrow = std::map<std::string, std::vector<int32_t>>;
-
-  EXPECT_THAT(Unpacked<Narrow>(Packed(Wide{{"cents", {1, 5'000'000'000}}})).status(),
-              IsRefusedAs("5000000000 does not fit its field /cents/1"));
-  EXPECT_THAT(Unpacked<uint8_t>(Packed(300)).status(), IsRefusedAs("does not fit"));
-  EXPECT_THAT(Unpacked<uint64_t>(Packed(-1)).status(), IsRefusedAs("does not fit"));
-  EXPECT_THAT(Unpacked<int64_t>(Packed(UINT64_MAX)).status(), IsRefusedAs("does not fit"));
-  EXPECT_THAT(Unpacked<float>(Packed(1e300)).status(), IsRefusedAs("does not fit"));
-  EXPECT_THAT(Unpacked<int>(Packed(2.5)).status(), IsRefusedAs("does not fit"));
-}
-
 TEST(MsgpackCodecTest, ReadsNumbersThatAreOnlyRoundedOrReordered) {
   EXPECT_EQ(Unpacked<int>(Packed(7.0)).value(), 7);
   EXPECT_EQ(Unpacked<float>(Packed(0.1)).value(), 0.1F);

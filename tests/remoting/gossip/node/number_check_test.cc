@@ -37,12 +37,15 @@ std::string Cut(const std::string& number, const std::string& path = "") {
 }
 
 TEST(NumberCheckTest, BothCodecsRefuseANumberThatDoesNotFit) {
+  using Lists = std::map<std::string, std::vector<int32_t>>;
+
   EXPECT_EQ(Verdict<int8_t>("300"), Cut("300"));
   EXPECT_EQ(Verdict<int8_t>("2.5"), Cut("2.5"));
   EXPECT_EQ(Verdict<uint64_t>("-1"), Cut("-1"));
   EXPECT_EQ(Verdict<int64_t>("18446744073709551615"), Cut("18446744073709551615"));
   EXPECT_EQ(Verdict<float>("1e300"), Cut("1e+300"));
   EXPECT_EQ(Verdict<Reading>(R"({"level": 300, "total": 300})"), Cut("300", "/level"));
+  EXPECT_EQ(Verdict<Lists>(R"({"cents": [1, 5000000000]})"), Cut("5000000000", "/cents/1"));
 }
 
 TEST(NumberCheckTest, ANumberThatDoesNotFitIsRefusedInASet) {
