@@ -145,8 +145,6 @@ class Cluster {
   std::shared_ptr<const View> current;
   uint64_t version = 0;
   std::set<std::string> lost;  // types that the network drops
-  // Changes each message in flight, for example to what a node of another version sends.
-  std::function<void(remoting::SystemBody&)> rewrite = [](remoting::SystemBody&) {};
   std::map<std::string, int> reports_to;
   int largest_report = 0;  // number of activations
 };
@@ -172,7 +170,6 @@ inline void Node::Call(const remoting::PeerAddress& to, remoting::SystemBody bod
     cluster.largest_report = std::max(cluster.largest_report, report.activations_size());
   }
   if (cluster.lost.contains(body.type)) return;
-  cluster.rewrite(body);
   executor->PostAfter(milliseconds(1), [this, to, body, done] {
     remoting::NodeIdentity from;
     from.node_id = from.advertised_address = name;

@@ -1,5 +1,4 @@
-// Failed activations: the number of attempts and the status that callers get, also between nodes of
-// different versions.
+// Failed activations: the number of attempts and the status that callers get.
 
 #include "directory_world.h"
 #include "quern/runtime/activation_outcome.h"
@@ -96,44 +95,6 @@ TEST_F(FailedActivationTest, TheNextCallerStartsANewAttempt) {
   }
 
   EXPECT_TRUE(cluster_.Locate("a", id, {}, seconds(30)).ok());
-}
-
-// An older node does not set `reads_failure`, and knows only the status of the call.
-TEST_F(FailedActivationTest, OlderNodesGetTheFailureAsTheStatusOfTheCall) {
-  StartFailing(absl::FailedPreconditionError("no such cart"));
-  const GrainId id = cluster_.OwnedBy("a");
-  v1::ActivateRequest order;
-  order.set_view_version(cluster_.version);
-  order.mutable_grain()->set_kind(id.kind);
-  order.mutable_grain()->set_key(id.key);
-  order.mutable_epoch()->set_view_version(cluster_.version);
-  order.mutable_epoch()->set_counter(1000);
-  v1::LocateRequest question;
-  question.set_view_version(cluster_.version);
-  *question.mutable_grain() = order.grain();
-
-  EXPECT_EQ(cluster_.Deliver("a", "b", order).status(),
-            absl::FailedPreconditionError("no such cart"));
-  EXPECT_EQ(cluster_.Deliver("b", "a", question).status(),
-            absl::FailedPreconditionError("no such cart"));
-}
-
-TEST_F(FailedActivationTest, FailuresOfAnOlderHostAreRetriedWithBackoff) {
-  StartFailing(absl::DeadlineExceededError("the database is silent"));
-  cluster_.rewrite = [](remoting::SystemBody& body) {
-    v1::ActivateRequest order;
-    if (body.type != v1::ActivateRequest::descriptor()->full_name()) return;
-    static_cast<void>(order.ParseFromString(body.bytes));
-    order.clear_reads_failure();
-    body.bytes = order.SerializeAsString();
-  };
-  cluster_.node("a").member.kinds = {};  // so that the order crosses the network
-  cluster_.ShowView({"a", "b", "c"});
-
-  const Status heard = cluster_.Locate("a", cluster_.OwnedBy("a"), {}, seconds(10)).status();
-
-  EXPECT_FALSE(heard.ok());
-  EXPECT_LT(Activations(), 50);
 }
 
 }  // namespace

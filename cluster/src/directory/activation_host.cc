@@ -160,7 +160,7 @@ void ActivationHost::OnActivate(const remoting::NodeIdentity& from,
     if (!hosted_.contains(*id)) ended_.Add(*id, epoch);
     return reply(absl::UnavailableError(what() + "this member may not serve"));
   }
-  Order order{epoch, request.reads_failure(), reply};
+  Order order{epoch, reply};
   if (const auto found = hosted_.find(*id); found != hosted_.end()) {
     if (found->second.state == ActivationState::kActive) return Answer(*id, order);
     order.epoch = found->second.epoch;  // the order gets the result of the activation in progress
@@ -203,7 +203,7 @@ void ActivationHost::Adopt(const GrainId& id, const Epoch& epoch, bool is_active
 // No order waits for the result. The owner asks for it, as for any activation that it has not confirmed.
 void ActivationHost::OnAdoptedStarted(const GrainId& id, const Epoch& epoch,
                                       const StatusOr<ActivationInfo>& info) {
-  OnStarted(id, {epoch, /*reads_failure=*/true, [](const StatusOr<v1::ActivateReply>&) {}}, info);
+  OnStarted(id, {epoch, [](const StatusOr<v1::ActivateReply>&) {}}, info);
 }
 
 void ActivationHost::OnStarted(const GrainId& id, const Order& order,
@@ -376,10 +376,8 @@ void ActivationHost::Answer(const GrainId& id, const Order& order) const {
     *answer.mutable_activation() = Describe(id, found->second);
   } else if (const Status* why = failed_.Find(id, order.epoch, core_.clock.Now()); why == nullptr) {
     ToProto(ended_.Below(id, order.epoch.home_term), answer.mutable_refused_below());
-  } else if (order.reads_failure) {
-    ToProto(*why, answer.mutable_failure());
   } else {
-    return order.reply(*why);
+    ToProto(*why, answer.mutable_failure());
   }
   order.reply(std::move(answer));
 }

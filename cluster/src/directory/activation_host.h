@@ -73,7 +73,6 @@ class ActivationHost {
   // An order that awaits its result: the activation with that epoch, or why there is none.
   struct Order {
     Epoch epoch;
-    bool reads_failure = false;
     ReplyTo<v1::ActivateReply> reply;
   };
 

@@ -56,7 +56,7 @@ void DirectoryClient::Try(const GrainId& id) {
   v1::LocateRequest request;
   request.set_view_version(core_.version());
   ToProto(id, request.mutable_grain());
-  request.set_reads_failure(true);
+  request.set_reads_failure(true);  // for members of level 5
   if (!search.stale.IsZero()) ToProto(search.stale, request.mutable_stale_epoch());
   const uint64_t attempt = ++search.attempt;
   core_.Call<v1::LocateReply>(owner->peer(), std::move(request),

@@ -181,7 +181,7 @@ void PartitionOwner::OnLocate(const remoting::NodeIdentity& from, const v1::Loca
     entry.ordered.reset();
     if (Injected(ProtocolFault::kTrustCaller)) entries_.Free(entry);
   }
-  waiting_.Add(*id, from.process_id, request.reads_failure(), reply);
+  waiting_.Add(*id, from.process_id, reply);
   Advance(*id);
 }
 
@@ -304,7 +304,7 @@ void PartitionOwner::Order(const GrainId& id, Entry& entry) {
   request.set_view_version(core_.version());
   ToProto(id, request.mutable_grain());
   ToProto(entry.epoch, request.mutable_epoch());
-  request.set_reads_failure(true);
+  request.set_reads_failure(true);  // for members of level 5
   const uint64_t ticket = entries_.NewTicket(entry);
   const auto done = [this, id, ticket](const StatusOr<v1::ActivateReply>& reply) {
     if (Entry* entry_now = entries_.Awaiting(id, ticket)) OnOrdered(id, *entry_now, reply);

@@ -3,16 +3,15 @@
 #include <chrono>
 
 #include "quern/cluster/process_id.h"
-#include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/check.h"
 
 namespace quern::cluster::internal {
 
-void WaitingLocates::Add(const GrainId& id, const remoting::ProcessId& asker, bool reads_failure,
+void WaitingLocates::Add(const GrainId& id, const remoting::ProcessId& asker,
                          const ReplyTo<v1::LocateReply>& reply) {
   // Expires a little earlier than the caller's request, so that the caller receives the reason.
   const Time expires = TimeAfter(core_.clock.Now(), core_.options.call_timeout / 4 * 3);
-  waiters_[id].push_back({expires, asker, reads_failure, reply});
+  waiters_[id].push_back({expires, asker, reply});
   ++size_;
   expiries_.emplace_back(expires, id);
   ExpireLater();
@@ -43,10 +42,7 @@ void WaitingLocates::Fail(const GrainId& id, const v1::ActivationFailure& failur
   v1::LocateReply answer;
   answer.set_view_version(core_.version());
   *answer.mutable_failure() = failure;
-  const Status status = WithoutOutcomeMark(FromProto(failure));
-  for (const Waiter& waiter : Take(id)) {
-    waiter.reads_failure ? waiter.reply(answer) : waiter.reply(status);
-  }
+  Answer(id, std::move(answer));
 }
 
 void WaitingLocates::Reset() {

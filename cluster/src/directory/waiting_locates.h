@@ -21,7 +21,7 @@ class WaitingLocates {
   WaitingLocates(DirectoryCore& core, const OwnedPartitions& partitions, OwnerEntries& entries)
       : core_(core), partitions_(partitions), entries_(entries) {}
 
-  void Add(const GrainId& id, const remoting::ProcessId& asker, bool reads_failure,
+  void Add(const GrainId& id, const remoting::ProcessId& asker,
            const ReplyTo<v1::LocateReply>& reply);
 
   bool Has(const GrainId& id) const { return waiters_.contains(id); }
@@ -41,7 +41,6 @@ class WaitingLocates {
   struct Waiter {
     Time expires;
     remoting::ProcessId asker{};
-    bool reads_failure = false;
     ReplyTo<v1::LocateReply> reply;
   };
 
