@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "calls/asker_marks.h"
 #include "quern/remoting/limits.h"
 
 namespace quern::cluster {
@@ -20,14 +21,18 @@ TEST(ActorAddressTest, AddressesOfBothVersionsAreParsed) {
 TEST(ActorAddressTest, AskersOfOtherProcessesAreNotConfusedWithOwnOnes) {
   const remoting::ProcessId here{1};
   const remoting::ProcessId there{2};
+  std::vector<std::string> sent = {"/room", "cart/alice"};
 
-  const std::vector<std::string> sent = AskersForOthers({"/room", "cart/alice"}, here);
+  MarkAskers(sent, here);
 
-  EXPECT_EQ(AskersFromOthers(sent, here), (std::vector<std::string>{"/room", "cart/alice"}));
-  const std::vector<std::string> elsewhere = AskersFromOthers(sent, there);
-  EXPECT_NE(elsewhere[0], "/room");
-  EXPECT_EQ(elsewhere[1], "cart/alice");
-  EXPECT_EQ(AskersForOthers(elsewhere, there), sent);
+  std::vector<std::string> askers = sent;
+  UnmarkAskers(askers, there);
+  EXPECT_NE(askers[0], "/room");
+  EXPECT_EQ(askers[1], "cart/alice");
+  MarkAskers(askers, there);
+  EXPECT_EQ(askers, sent);
+  UnmarkAskers(askers, here);
+  EXPECT_EQ(askers, (std::vector<std::string>{"/room", "cart/alice"}));
 }
 
 TEST(ActorAddressTest, ThePathOfAMessageBeginsWithTheKind) {

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "actors/actor_wire.h"
-#include "calls/asker_marks.h"
 #include "calls/outgoing_message.h"
 #include "quern/remoting/internal/worker_lanes.h"
 
@@ -90,18 +89,6 @@ Status WhyNotSent(const std::string& what, size_t bytes, TellResult sent,
   }
   const std::string cause = peer.address.empty() ? ", which is not connected to this node" : "";
   return absl::UnavailableError(what + ": cannot reach " + to + cause);
-}
-
-std::vector<std::string> AskersForOthers(std::vector<std::string> askers,
-                                         const remoting::ProcessId& self) {
-  MarkAskers(askers, self);
-  return askers;
-}
-
-std::vector<std::string> AskersFromOthers(std::vector<std::string> askers,
-                                          const remoting::ProcessId& self) {
-  UnmarkAskers(askers, self);
-  return askers;
 }
 
 TellResult SendToActor(remoting::Network& network, const ActorAddress& address,

@@ -1,4 +1,6 @@
-// AskersForOthers() and AskersFromOthers() of actor_address.h, in place.
+// Names the askers that wait for a message so that other processes cannot confuse them with their own
+// actors: "/room" becomes "#<process>/room" on the way out, and "/room" again in the process of that
+// actor. Grains have the same name everywhere.
 
 #ifndef QUERN_CLUSTER_SRC_NODE_ASKER_MARKS_H_
 #define QUERN_CLUSTER_SRC_NODE_ASKER_MARKS_H_

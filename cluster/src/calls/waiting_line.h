@@ -98,7 +98,6 @@ class WaitingLine {
   const Location* OldestRoute() const;
 
   // True while the first call is a tell that was accepted, and waits until its grain has room.
-  bool lacks_room() const { return lacks_room_; }
   void SetLacksRoom(bool lacks) { lacks_room_ = lacks; }
 
   // Returns its number in ParkedLines, or 0. No search runs for a parked line.

@@ -148,7 +148,6 @@ void ActivationHost::OnActivate(const remoting::NodeIdentity& from,
   if (!of_this_view && !Injected(ProtocolFault::kAcceptOldOrders)) {
     // The order is older than our report to the new owner, or its sender does not own the
     // partition.
-    ++core_.stats.orders_refused;
     return reply(NotOwner(what() + "ordered under view " + std::to_string(request.view_version()) +
                           ", here is view " + std::to_string(core_.version())));
   }
@@ -170,10 +169,7 @@ void ActivationHost::OnActivate(const remoting::NodeIdentity& from,
   const bool ended_before = epoch <= ended_.Below(*id, epoch.home_term) &&
                             !Injected(ProtocolFault::kForgetEndedEpochs) &&
                             !Injected(ProtocolFault::kMintSameEpoch);
-  if (ended_before) {
-    ++core_.stats.orders_refused;
-    return Answer(*id, order);
-  }
+  if (ended_before) return Answer(*id, order);
   Start(*id, std::move(order), std::move(claim));
 }
 

@@ -88,7 +88,6 @@ std::vector<bool> OwnedPartitions::Complete() const {
 
 void OwnedPartitions::FillStats(DirectoryStats* stats) const {
   for (const Partition& partition : partitions_) {
-    stats->partitions_owned += partition.owned ? 1 : 0;
     stats->partitions_rebuilding += partition.missing.empty() ? 0 : 1;
   }
 }

@@ -9,7 +9,6 @@
 
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "quern/cluster/process_id.h"
 #include "quern/remoting/limits.h"
@@ -41,14 +40,6 @@ struct ActorPath {
   std::string_view path;
 };
 ActorPath SplitActorPath(std::string_view wire_path);
-
-// Name the askers that wait for a message so that other processes cannot confuse them with their own
-// actors: "/room" becomes "#<process>/room" on the way out, and "/room" again in the process of that
-// actor. Grains have the same name everywhere.
-std::vector<std::string> AskersForOthers(std::vector<std::string> askers,
-                                         const remoting::ProcessId& self);
-std::vector<std::string> AskersFromOthers(std::vector<std::string> askers,
-                                          const remoting::ProcessId& self);
 
 // Sends `message` to the actor and completes it with the reply. Thread-safe; `network` must outlive
 // the reply.

@@ -131,14 +131,12 @@ struct DirectoryOptions {
 };
 
 struct DirectoryStats {
-  size_t partitions_owned = 0;
   size_t partitions_rebuilding = 0;  // owned partitions that still lack reports
   size_t entries = 0;                // activations in owned partitions
   size_t hosted = 0;                 // activations on this member
   size_t locates_waiting = 0;        // as owner and as caller
   uint64_t placements = 0;
-  uint64_t orders_refused = 0;  // as host: old view, old epoch, or not from the owner
-  uint64_t surplus = 0;         // duplicate activations told to deactivate
+  uint64_t surplus = 0;  // duplicate activations told to deactivate
 };
 
 // An activation as the owner of its partition knows it.
