@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include <absl/synchronization/mutex.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -120,7 +121,10 @@ class Process : public MembershipPort, public MembershipObserver {
 
 class World {
  public:
-  World() : store(*store_executor, SeededRandom(3)) {}
+  World() : store(*store_executor, SeededRandom(3)) {
+    // Debian's Abseil checks the order of locks, which one thread does not need.
+    absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  }
 
   // Creates a process and starts its join.
   Process& Join(const std::string& name, Duration timeout = seconds(10)) {

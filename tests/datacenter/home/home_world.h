@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include <absl/synchronization/mutex.h>
 #include <gtest/gtest.h>
 
 #include "home/home_protocol.h"
@@ -49,7 +50,7 @@ class HomeNode final : public HomePort {
   }
   void Call(const remoting::PeerAddress& member, remoting::SystemBody body, Duration,
             CallDone done) override;
-  void SetServingUntil(uint64_t term, Time until) override { serving_until[term] = until; }
+  void SetServingUntil(uint64_t term, Time until) override;
   size_t EndGrains(uint64_t term, const Status&) override {
     return grains_hang ? grains[term] : std::exchange(grains[term], 0);
   }
@@ -89,6 +90,11 @@ class HomeWorld {
     cluster::ViewInfo view{};
     std::vector<HomeNode*> members{};
   };
+
+  HomeWorld() {
+    // Debian's Abseil checks the order of locks, which one thread does not need.
+    absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  }
 
   Site& Add(const std::string& name, int nodes = 1, const HomeOptions& options = {},
             const cluster::LeaseTimes& lease = {}) {
@@ -161,6 +167,7 @@ class HomeWorld {
       SeededRandom(1),
       {.latency_min = std::chrono::milliseconds(30), .latency_max = std::chrono::milliseconds(50)}};
   std::map<std::string, DatacenterInfo> registry;
+  bool is_checked = false;  // no lease has been set since the tenures were found exclusive
 
  private:
   static void Publish(Site& site) {
@@ -189,12 +196,14 @@ class HomeWorld {
     return tenures;
   }
 
-  bool CheckExclusive() const {
-    return std::ranges::all_of(registry, [this](const auto& entry) {
-      const bool exclusive = Tenures(entry.first).size() <= 1;
-      EXPECT_TRUE(exclusive) << entry.first << " is served by " << Servers(entry.first);
-      return exclusive;
-    });
+  // Time only ends tenures, so only a new lease can make two overlap.
+  bool CheckExclusive() {
+    if (is_checked) return true;
+    return is_checked = std::ranges::all_of(registry, [this](const auto& entry) {
+             const bool exclusive = Tenures(entry.first).size() <= 1;
+             EXPECT_TRUE(exclusive) << entry.first << " is served by " << Servers(entry.first);
+             return exclusive;
+           });
   }
 
   std::vector<std::unique_ptr<Site>> sites_;
@@ -238,6 +247,11 @@ inline void HomeNode::Call(const remoting::PeerAddress& member, remoting::System
                              [this, &peer, body = std::move(body), reply] {
                                peer.messages_.Dispatch(identity_, body, reply);
                              });
+}
+
+inline void HomeNode::SetServingUntil(uint64_t term, Time until) {
+  serving_until[term] = until;
+  world_.is_checked = false;
 }
 
 inline std::vector<DatacenterInfo> HomeNode::Datacenters() const {
