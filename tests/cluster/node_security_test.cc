@@ -13,6 +13,9 @@ namespace {
 
 using ::testing::HasSubstr;
 
+// A joiner refuses a member only after it has seen a renewal of its lease.
+constexpr Duration kQuickRenewal = std::chrono::milliseconds(200);
+
 class NodeSecurityTest : public NodeTest {
  protected:
   // Writes a file with a new key, and returns its path.
@@ -52,6 +55,7 @@ TEST_F(NodeSecurityTest, NodesWithOneKeyShareTheGrains) {
 }
 
 TEST_F(NodeSecurityTest, ANodeWithoutTheClustersKeyIsRefusedWithAdvice) {
+  lease_.renew_every = kQuickRenewal;
   ASSERT_EQ(StartWith(MakePeer(), NewKeyFile("shop.keys")), absl::OkStatus());
 
   const Status other_key = StartWith(MakePeer(), NewKeyFile("other.keys"));
@@ -78,6 +82,7 @@ TEST_F(NodeSecurityTest, ANodeThatHasMissedTheNewKeyIsRefused) {
 }
 
 TEST_F(NodeSecurityTest, AMemberWithTheJoinersAddressIsNotTakenForAWrongKey) {
+  lease_.renew_every = kQuickRenewal;
   const std::string key = NewKeyFile("shop.keys");
   ASSERT_EQ(StartAt(key, "a", "b"), absl::OkStatus());
 
@@ -87,6 +92,7 @@ TEST_F(NodeSecurityTest, AMemberWithTheJoinersAddressIsNotTakenForAWrongKey) {
 }
 
 TEST_F(NodeSecurityTest, AnAddressThatLeadsToAnotherNodeIsNotTakenForAWrongKey) {
+  lease_.renew_every = kQuickRenewal;
   const std::string key = NewKeyFile("shop.keys");
   const std::string link = folder_.path() + "/link";
   std::filesystem::create_symlink("a", link);

@@ -57,6 +57,7 @@ class DatacenterSocketsTest : public ::testing::Test {
     options.cluster.records = options.cluster.leases = &site->plane;
     options.cluster.logger = &NullLogger();
     options.global = &global_;
+    options.cluster.lease.renew_every = renew_every_;
     options.region = region;
     site->node = Node::Start(site->system, options);
     return site;
@@ -73,6 +74,8 @@ class DatacenterSocketsTest : public ::testing::Test {
 
   const std::unique_ptr<remoting::AsioIo> io_ = remoting::AsioIo::Start({}).value();
   cluster::EmbeddedControlPlane global_{*io_};
+  // A node watches the others for three of its renewals before it refuses to start.
+  Duration renew_every_ = cluster::LeaseTimes().renew_every;
 };
 
 TEST_F(DatacenterSocketsTest, AClientChoosesAndDrainsLikeANode) {
@@ -102,6 +105,7 @@ TEST_F(DatacenterSocketsTest, AClientChoosesAndDrainsLikeANode) {
 TEST_F(DatacenterSocketsTest, TheStartOfASecondClusterWithTheSameNameFails) {
   const auto first = Start("dublin", "eu");
   ASSERT_TRUE(first->node.ok()) << first->node.status();
+  renew_every_ = 200ms;
 
   const auto second = Start("dublin", "eu");
 
@@ -150,6 +154,8 @@ TEST_F(DatacenterSocketsTest, GrainsOfEachScopeStartUnderTheirTermWhileTheExecut
 
 class GlobalMarkTest : public DatacenterSocketsTest {
  protected:
+  GlobalMarkTest() { renew_every_ = 200ms; }
+
   StatusOr<std::unique_ptr<Node>> Join(System& system, cluster::ControlPlane& global,
                                        cluster::ControlPlane* own = nullptr) {
     NodeOptions options;
@@ -158,6 +164,7 @@ class GlobalMarkTest : public DatacenterSocketsTest {
     options.cluster.node_id = system.name();
     options.cluster.records = options.cluster.leases = own != nullptr ? own : &own_;
     options.cluster.logger = &NullLogger();
+    options.cluster.lease.renew_every = renew_every_;
     options.global = &global;
     if (own != nullptr) options.cluster.store = {1, 1};  // as in a rejoin, which asks no gateway
     options.homes.recovers = recovers_;
@@ -264,6 +271,7 @@ TEST_F(GlobalMarkTest, ANodeOnAnOlderCopyOfTheOwnControlPlaneIsRefused) {
   other_.Create(cluster::Table::kControl, keys.Key("view", "main"), old.SerializeAsString(), 60s,
                 [&](const auto&) { copied.Notify(); });
   copied.WaitForNotification();
+  renew_every_ = 700ms;  // the first node must renew meanwhile, even on a busy machine
 
   EXPECT_THAT(Join(second_, global_, &other_).status().ToString(),
               HasSubstr("such as first, use a newer control plane"));
