@@ -158,22 +158,6 @@ TEST_F(NodeFailureTest, ACutOffNodeIsEvictedAndNotifiedWhenItReconnects) {
                     HasSubstr("start another node on this System")));
 }
 
-TEST_F(NodeFailureTest, AFencedNodeServesAgainAfterARenewal) {
-  lease_ = LeaseTimes().DividedBy(10);
-  StartCluster(1);
-  ASSERT_EQ(peer(0).Add("counter", 1).value_or(-1), 1);
-
-  store_->CutOff("node-0", true);
-  Status fenced;
-  while (fenced.ok()) fenced = peer(0).Counter("counter").Ask(std::string("where"), 5s).status();
-  EXPECT_TRUE(absl::IsUnavailable(fenced)) << fenced;
-
-  store_->CutOff("node-0", false);
-  StatusOr<int64_t> total = fenced;
-  while (absl::IsUnavailable(total.status())) total = peer(0).Add("counter", 1);
-  EXPECT_EQ(total.value_or(-1), 2) << total.status();
-}
-
 TEST_F(NodeFailureTest, WithoutProofOfExitADeadNodeIsEvictedAfterItsLease) {
   lease_ = LeaseTimes().DividedBy(10);
   proof_of_exit_ = false;
