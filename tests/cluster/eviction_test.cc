@@ -70,15 +70,12 @@ TEST_F(EvictionTest, AnEvictedProcessRejoinsAsANewMember) {
   ASSERT_EQ(b.evicted.code(), absl::StatusCode::kAborted);
   EXPECT_EQ(b.serving_until, Time::min());
 
-  b.self.process_id[1] = 77;
-  std::optional<Status> again;
-  b.membership->Rejoin(b.self, seconds(10), [&](Status status) { again = status; });
-  ASSERT_TRUE(Until([&] { return again.has_value(); }, seconds(10)));
+  world_.Kill(b);
+  const Process& again = world_.Joined("b");
   time().RunFor(milliseconds(10));
 
-  EXPECT_EQ(*again, absl::OkStatus());
   EXPECT_EQ(Names(a.membership->view()), "a(active) b(active) ");
-  EXPECT_GT(b.serving_until, time().Now());
+  EXPECT_GT(again.serving_until, time().Now());
 }
 
 TEST_F(EvictionTest, AnotherMemberFinishesAnInterruptedEviction) {

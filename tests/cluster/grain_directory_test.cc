@@ -495,17 +495,5 @@ TEST_F(GrainDirectoryTest, MalformedMessagesAreRefused) {
   EXPECT_FALSE(GrainDirectory::Handles("nonsense"));
 }
 
-TEST_F(GrainDirectoryTest, ResetDeactivatesAllLocalGrains) {
-  StartThree();
-  const GrainId id("cart", "alice");
-  const std::string host = Host(cluster_.Locate("a", id));
-
-  cluster_.node(host).directory->Reset({99});
-
-  EXPECT_EQ(cluster_.node(host).deactivated, std::vector<std::string>{"cart/alice"});
-  EXPECT_TRUE(cluster_.node(host).directory->hosted().empty());
-  EXPECT_TRUE(cluster_.node(host).directory->entries().empty());
-}
-
 }  // namespace
 }  // namespace quern::cluster

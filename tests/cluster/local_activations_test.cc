@@ -161,7 +161,6 @@ TEST_F(LocalActivationsTest, NothingIsPlacedWhenTheOwnerWouldNotPlaceIt) {
       {"frozen", [](LocalWorld&, Node& a) { a.directory->Freeze(); }},
       {"retired", [](LocalWorld&, Node& a) { a.directory->Retire(); }},
       {"closed", [](LocalWorld&, Node& a) { a.directory->Close(); }},
-      {"reset", [](LocalWorld&, Node& a) { a.directory->Reset({}); }},
       {"destroyed", [](LocalWorld&, Node& a) { a.directory.reset(); }},
       {"fenced", [](LocalWorld& world, Node&) { world.time.RunFor(seconds(1000)); }},
       {"view skipped",

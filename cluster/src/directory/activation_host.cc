@@ -183,8 +183,8 @@ void ActivationHost::Start(const GrainId& id, Order order, LocalActivations::Cla
   const Epoch epoch = order.epoch;
   if (const auto starts = before_start_.extract(id)) (*starts.mapped())(epoch);
   core_.port->Activate(id, epoch,
-                       core_.lifetime->Guard(std::bind_front(&ActivationHost::OnStarted, this, id,
-                                                             std::move(order))));
+                       core_.lifetime.Guard(std::bind_front(&ActivationHost::OnStarted, this, id,
+                                                            std::move(order))));
 }
 
 void ActivationHost::Adopt(const GrainId& id, const Epoch& epoch, bool is_active) {
@@ -393,19 +393,6 @@ void ActivationHost::ReplyToQuery(const GrainId& id, const Epoch& asked,
 }
 
 // ---- The rest
-
-void ActivationHost::Reset() {
-  unanswered_.clear();
-  for (const auto& [id, hosted] : hosted_) {
-    core_.port->Deactivate(id, absl::UnavailableError("this member has left the view"));
-  }
-  hosted_.clear();
-  before_start_.clear();
-  unregistering_.clear();
-  to_unregister_.clear();
-  ended_.Reset(core_.options.ended_epochs_max);
-  failed_ = {};
-}
 
 Epoch ActivationHost::EpochOf(const GrainId& id) const {
   const auto found = hosted_.find(id);

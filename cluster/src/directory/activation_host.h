@@ -29,7 +29,6 @@ class ActivationHost {
   // `before` is the map of the view before; nullptr when a view was skipped. core_.view is the new
   // one. From here on orders of older views are refused.
   void OnView(const PartitionMap* before);
-  void Reset();
 
   void OnActivate(const remoting::NodeIdentity& from, const v1::ActivateRequest& request,
                   const ReplyTo<v1::ActivateReply>& reply);

@@ -181,19 +181,4 @@ void DirectoryClient::Close(const Status& why) {
   while (!searches_.empty()) Finish(GrainId(searches_.begin()->first), why);
 }
 
-// Callers keep waiting: the next view has an owner for them. Their timers must be set again,
-// because the reset has disabled the old ones.
-void DirectoryClient::Reset() {
-  for (auto& [id, search] : searches_) {
-    search.asking = {};
-    search.hosts_at = Time::min();
-    ++search.attempt;
-    for (Caller& caller : search.callers) {
-      if (caller.deadline == kNever) continue;
-      caller.timer =
-          core_.After(caller.deadline - core_.clock.Now(), [this, lost = id] { Expire(lost); });
-    }
-  }
-}
-
 }  // namespace quern::cluster::internal

@@ -20,7 +20,6 @@ class DirectoryClient {
               GrainDirectory::LocateDone done);
   // Asks the new owner for every search whose owner has changed.
   void OnView();
-  void Reset();
   // Answers all callers with `why`.
   void Close(const Status& why);
 

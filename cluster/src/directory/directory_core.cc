@@ -7,7 +7,7 @@ namespace quern::cluster::internal {
 
 Executor::TimerId DirectoryCore::After(Duration delay, std::function<void()> closure) {
   QUERN_DCHECK(executor.IsCallerSerialized());
-  return executor.PostAfter(delay, lifetime->Guard(std::move(closure)));
+  return executor.PostAfter(delay, lifetime.Guard(std::move(closure)));
 }
 
 Duration DirectoryCore::NextBackoff(int64_t* retries) const {

@@ -75,7 +75,7 @@ struct DirectoryCore {
       }
       done(std::move(response));
     };
-    port->Call(to, Pack(request), options.call_timeout, lifetime->Guard(std::move(parse)));
+    port->Call(to, Pack(request), options.call_timeout, lifetime.Guard(std::move(parse)));
   }
 
   // Posts the request, and the reply as well, because it may come from inside the handler or from any
@@ -84,9 +84,9 @@ struct DirectoryCore {
   template <typename Response, typename Request>
   void CallSelf(Request request, ReplyTo<Response> done) {
     // The roles copy the reply function, so it holds only a pointer.
-    auto guarded = lifetime->Guard(std::move(done));
+    auto guarded = lifetime.Guard(std::move(done));
     auto shared = std::make_shared<decltype(guarded)>(std::move(guarded));
-    executor.Post(lifetime->Guard([this, caller = std::move(shared), sent = std::move(request)] {
+    executor.Post(lifetime.Guard([this, caller = std::move(shared), sent = std::move(request)] {
       const auto reply = [this, caller](StatusOr<Response> response) {
         executor.Post(
             [caller, answer = std::move(response)]() mutable { (*caller)(std::move(answer)); });
@@ -99,12 +99,12 @@ struct DirectoryCore {
   template <typename Notice>
   void Send(const remoting::PeerAddress& to, Notice notice) {
     if (to.process_id != self) return port->Send(to, Pack(notice));
-    executor.Post(lifetime->Guard([this, sent = std::move(notice)] {
+    executor.Post(lifetime.Guard([this, sent = std::move(notice)] {
       std::get<NoticeHandler<Notice>>(handlers)(identity, sent);
     }));
   }
 
-  // Runs `closure` after `delay`, unless the directory was destroyed or reset before.
+  // Runs `closure` after `delay`, unless the directory was destroyed before.
   Executor::TimerId After(Duration delay, std::function<void()> closure);
 
   // Returns the next pause between retries, which doubles from retry_first to retry_max.
@@ -124,7 +124,7 @@ struct DirectoryCore {
   RoleHandlers handlers{};
   remoting::NodeIdentity identity{};  // the sender of the messages that this member sends to itself
 
-  remoting::ProcessId self = options.self;
+  const remoting::ProcessId self = options.self;
   ViewPtr view{};
   PartitionMap map{};
   Time serving_until = Time::min();
@@ -132,9 +132,7 @@ struct DirectoryCore {
   bool outage = false;
   bool retired = false;    // leaving, and no longer starts activations
   DirectoryStats stats{};  // the counters; sizes are filled in on request
-
-  // Replaced by Reset(), which disables the callbacks of the previous incarnation.
-  std::optional<support::Lifetime> lifetime{std::in_place};
+  support::Lifetime lifetime{};
 };
 
 }  // namespace quern::cluster::internal

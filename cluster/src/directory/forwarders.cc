@@ -100,7 +100,7 @@ void Forwarders::FlushLater(const GrainId& id, const Epoch& epoch) {
     if (host == nullptr) return;
     host->is_renewed = false;
     core_.port->FlushForwarder(id, Location(*host),
-                               core_.lifetime->Guard([this, id, epoch] { OnFlushed(id, epoch); }));
+                               core_.lifetime.Guard([this, id, epoch] { OnFlushed(id, epoch); }));
   });
 }
 
@@ -133,7 +133,7 @@ void Forwarders::SendToOwner(const GrainId& id, const Epoch& epoch, std::functio
     core_.After(pause, [=, this] { SendToOwner(id, epoch, done, next); });
   };
   core_.port->Call(owner->peer(), Pack(announced), core_.options.call_timeout,
-                   core_.lifetime->Guard([end](const StatusOr<remoting::SystemBody>& answer) {
+                   core_.lifetime.Guard([end](const StatusOr<remoting::SystemBody>& answer) {
                      const Status& status = answer.status();
                      end(!absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status));
                    }));
@@ -145,7 +145,7 @@ void Forwarders::SendToOwner(const GrainId& id, const Epoch& epoch, std::functio
     request.set_view_version(core_.version());
     ToProto(id, request.mutable_grain());
     core_.port->Call(peer, Pack(request), core_.options.call_timeout,
-                     core_.lifetime->Guard([end](const StatusOr<remoting::SystemBody>& answer) {
+                     core_.lifetime.Guard([end](const StatusOr<remoting::SystemBody>& answer) {
                        if (answer.ok()) end(true);
                      }));
   });

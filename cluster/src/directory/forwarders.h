@@ -44,8 +44,6 @@ class Forwarders {
   // Returns this member's announcements for its reports, without which a new owner serves nothing.
   std::map<uint32_t, std::vector<v1::ForwardingAnnounced>> OwnByPartition() const;
 
-  void Reset() { entries_.clear(); }
-
  private:
   struct Host : Location {
     bool is_renewed = false;  // since its flush began, which therefore may have missed messages

@@ -39,7 +39,7 @@ class GrainDirectory::Impl {
     for (const auto& [type, handler] : Handlers()) handler.connect(*this);
   }
 
-  ~Impl() { core.lifetime->End(); }
+  ~Impl() { core.lifetime.End(); }
 
   void OnMessage(const remoting::NodeIdentity& from, remoting::SystemBody body, Reply reply) {
     const auto found = Handlers().find(body.type);
@@ -222,24 +222,6 @@ void GrainDirectory::Close() {
   impl_->owner.Reset();
   impl_->client.Close(gone);
   for (const Impl::Held& held : std::exchange(impl_->held, {})) held.reply(gone);
-}
-
-void GrainDirectory::Reset(const remoting::ProcessId& new_self) {
-  internal::DirectoryCore& core = impl_->core;
-  impl_->adopter.LeaveView(nullptr, nullptr);
-  core.lifetime.emplace();
-  core.serving_until = Time::min();
-  core.local->SetServingUntil(Time::min());
-  core.retired = false;
-  impl_->owner.Reset();
-  impl_->host.Reset();
-  impl_->client.Reset();
-  impl_->mover.Reset();
-  impl_->forwarders.Reset();
-  impl_->held.clear();
-  core.self = new_self;
-  core.view = nullptr;
-  core.map = {};
 }
 
 bool GrainDirectory::Handles(std::string_view type) { return Impl::Handles(type); }

@@ -39,12 +39,6 @@ void Mover::OnView(const View* before) {
   if (joined) StartAfter(kMoveDelay);
 }
 
-void Mover::Reset() {
-  joiners_.clear();
-  left_.clear();
-  timer_ = 0;
-}
-
 void Mover::StartAfter(Duration delay) {
   if (timer_ != 0) core_.executor.Cancel(timer_);
   timer_ = core_.After(delay, [this] {

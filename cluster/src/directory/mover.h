@@ -19,7 +19,6 @@ class Mover {
 
   // Follows a new view, which is already in core.view. `before` may be null.
   void OnView(const View* before);
-  void Reset();
 
   // As in GrainDirectory.
   bool CanMove(const GrainId& id) const;

@@ -5,7 +5,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <string>
 #include <utility>
 
@@ -32,10 +31,10 @@ enum class Phase : uint8_t {
 
 struct MembershipContext {
   // Wraps `function` in a callback that any thread may call. It runs `function` on the executor,
-  // unless the membership was destroyed or has begun a new incarnation before.
+  // unless the membership was destroyed before.
   template <typename Function>
   auto Posted(Function function) {
-    return internal::Posted(executor, *lifetime, std::move(function));
+    return internal::Posted(executor, lifetime, std::move(function));
   }
 
   // Writes a record at the revision at which it was read; 0 creates it. `done` is posted as above.
@@ -48,7 +47,7 @@ struct MembershipContext {
   // Runs `closure` after `delay`, under the same conditions.
   Executor::TimerId After(Duration delay, std::function<void()> closure) {
     QUERN_DCHECK(executor.IsCallerSerialized());
-    return executor.PostAfter(delay, lifetime->Guard(std::move(closure)));
+    return executor.PostAfter(delay, lifetime.Guard(std::move(closure)));
   }
 
   // Returns the length by which a member's lease is judged: its own, or ours if it joined before
@@ -74,7 +73,7 @@ struct MembershipContext {
     return nonce;
   }
 
-  MembershipOptions options;  // `self` changes with a new incarnation
+  MembershipOptions options;  // `self` changes with the join and with the view
   ControlPlane& records;
   ControlPlane& leases;
   Executor& executor;
@@ -86,9 +85,7 @@ struct MembershipContext {
   const std::string view_key = keys.Key("view", "main");
   ViewPtr view{};  // the latest known view; null before the first
   Phase phase = Phase::kIdle;
-
-  // Replaced in a new incarnation, which disables the callbacks of the previous one.
-  std::optional<support::Lifetime> lifetime{std::in_place};
+  support::Lifetime lifetime{};
 };
 
 }  // namespace quern::cluster::internal

@@ -6,13 +6,6 @@
 
 namespace quern::cluster::internal {
 
-void DialBack::Start(Duration patience) {
-  patience_ = patience;
-  has_warned_ = false;
-  asked_.clear();
-  probing_.clear();
-}
-
 std::vector<Member> DialBack::Missing(const View& view) const {
   std::vector<Member> missing;
   for (const Member& member : view.members) {

@@ -26,8 +26,8 @@ class DialBack {
   DialBack(MembershipContext& context, Evictor& evictor, std::function<void()> confirmed)
       : context_(context), evictor_(evictor), confirmed_(std::move(confirmed)) {}
 
-  // Forgets all answers. A silent member is passed over after `patience` at the latest.
-  void Start(Duration patience);
+  // Sets the time after which a silent member is passed over at the latest.
+  void SetPatience(Duration patience) { patience_ = patience; }
 
   // Returns the members that still have to confirm.
   std::vector<Member> Missing(const View& view) const;

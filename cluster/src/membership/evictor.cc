@@ -97,14 +97,6 @@ ViewPtr Evictor::WithoutPeerLeasesOfExited(const ViewPtr& view) const {
   return result;
 }
 
-void Evictor::Reset() {
-  witness_.Reset();
-  resets_.Reset();
-  rule_.Reset();
-  Stop();
-  proved_evictions_.clear();
-}
-
 // ---- Evictions
 
 // Starts an eviction, unless one for that process is in progress. The next live member begins at

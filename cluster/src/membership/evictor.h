@@ -67,9 +67,6 @@ class Evictor {
   // Ends the evictions in progress.
   void Stop() { running_.clear(); }
 
-  // Starts over in a new incarnation.
-  void Reset();
-
   LeaseObserver& leases() { return leases_; }
   const LeaseObserver& leases() const { return leases_; }
 

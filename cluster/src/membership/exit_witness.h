@@ -40,11 +40,6 @@ class ExitWitness {
   // Forgets processes that have left the view.
   void OnView(const View& view);
 
-  void Reset() {
-    watches_.clear();
-    declared_.clear();
-  }
-
  private:
   struct Watching {
     Time until;

@@ -141,15 +141,9 @@ Status WhyUnreachable(const Member& self, const Member& member, remoting::ProbeR
 }  // namespace
 
 void Joiner::Start(Duration timeout, Done done) {
-  blocker_.reset();
-  blocker_moves_ = 0;
-  reached_.clear();
-  attempted_.clear();
-  activating_ = false;
   joins_drained_ = std::exchange(context_.options.self.drained, false);
   done_ = std::move(done);
-  enter_timer_ = 0;
-  dial_back_.Start(timeout / 5 * 3);
+  dial_back_.SetPatience(timeout / 5 * 3);
   extension_ = JoinExtension(timeout, context_.options.lease.length);
   EndAt(TimeAfter(context_.clock.Now(), timeout));
 }

@@ -60,7 +60,7 @@ class Membership::Impl {
         joiner_(context_, views_, evictor_, [this] { OnEntered(); }) {}
 
   ~Impl() {
-    context_.lifetime->End();
+    context_.lifetime.End();
     tracker_.StopWatching();
   }
 
@@ -135,28 +135,6 @@ class Membership::Impl {
     if (member == nullptr) return done(absl::NotFoundError(what + "no member has that name"));
     if (exited) return internal::DeclareExit(context_, evictor_, *member, std::move(done));
     internal::RevokeLease(context_, *member, "an operator has taken it down", std::move(done));
-  }
-
-  void Rejoin(Member self, Duration timeout, Done done) {
-    if (context_.phase != Phase::kOut) {
-      return done(absl::FailedPreconditionError("rejoin: this incarnation is not over"));
-    }
-    context_.lifetime.emplace();
-    views_.Reset(absl::CancelledError("a new incarnation begins"));
-    evictor_.Reset();
-    sessions_.Reset();
-    reach_.Reset();
-    resolver_.Reset();
-    peer_switch_.Reset();
-    voter_.Reset();
-    lost_ = absl::OkStatus();
-    tracker_.StopWatching();
-    leaves_ = false;
-    self.incarnation = 0;
-    self.state = MemberState::kJoining;
-    context_.options.self = std::move(self);
-    context_.phase = Phase::kIdle;
-    Join(timeout, std::move(done));
   }
 
   // ---- Messages
@@ -444,10 +422,10 @@ class Membership::Impl {
   internal::ReachMonitor reach_{context_, evictor_.leases()};
   internal::PartitionResolver resolver_{context_, reach_};
   internal::Joiner joiner_;
-  std::unique_ptr<internal::LeaseKeeper> lease_;  // one per incarnation
+  std::unique_ptr<internal::LeaseKeeper> lease_;  // created by Join()
   uint64_t renewals_ = 0;
   Status lost_;          // why the lease of this incarnation is lost, while it removes itself
-  bool leaves_ = false;  // Leave() was called in this incarnation
+  bool leaves_ = false;  // Leave() was called
 };
 
 Membership::Membership(MembershipOptions options, ControlPlane& records, ControlPlane& leases,
@@ -465,9 +443,6 @@ void Membership::SetDrained(bool drained, Done done) {
 void Membership::Close(Done done) { impl_->Close(std::move(done)); }
 void Membership::Down(std::string_view node_id, bool exited, Done done) {
   impl_->Down(node_id, exited, std::move(done));
-}
-void Membership::Rejoin(Member self, Duration timeout, Done done) {
-  impl_->Rejoin(std::move(self), timeout, std::move(done));
 }
 ViewPtr Membership::view() const { return impl_->view(); }
 const Member& Membership::self() const { return impl_->self(); }

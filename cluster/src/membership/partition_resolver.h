@@ -28,9 +28,6 @@ class PartitionResolver {
   // Takes the step that is due. This member's lease has just been renewed, at `revision`.
   void OnOwnRenewal(uint64_t revision);
 
-  // Starts over in a new incarnation.
-  void Reset() { round_.reset(); }
-
  private:
   struct Round {
     Time ends;

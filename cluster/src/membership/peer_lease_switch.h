@@ -20,37 +20,28 @@ class PeerLeaseSwitch {
   void OnRenewed(Time sent, uint64_t view_version);
 
   // Ends the participation of this incarnation.
-  void End() { state_.ended = true; }
-
-  // Starts over in a new incarnation.
-  void Reset() { state_ = {}; }
+  void End() { ended_ = true; }
 
   // Returns true if this process may ask for acknowledgements and give them now.
   bool IsOn() const;
 
   // Returns the end of that, unless a renewal succeeds before.
-  Time latest_end() const {
-    return TimeAfter(state_.renewed_at, context_.options.lease.outage_max);
-  }
+  Time latest_end() const { return TimeAfter(renewed_at_, context_.options.lease.outage_max); }
 
   // Returns true if the renewals of this process fail, or did so a short time ago.
   bool SeesOutage() const;
 
-  uint64_t members_digest() const { return state_.members_digest; }
+  uint64_t members_digest() const { return members_digest_; }
 
  private:
-  struct State {
-    Time renewed_at = Time::min();  // when the last successful renewal was sent
-    uint64_t renewed_version = 0;   // of the view at that time
-    uint64_t on_since_version = 0;  // the first known view with the peer lease; 0: it is off
-    bool usable = false;            // in the present view
-    uint64_t members_digest = 0;
-    Time outage_ends = Time::min();
-    bool ended = false;
-  };
-
   MembershipContext& context_;
-  State state_;
+  Time renewed_at_ = Time::min();  // when the last successful renewal was sent
+  uint64_t renewed_version_ = 0;   // of the view at that time
+  uint64_t on_since_version_ = 0;  // the first known view with the peer lease; 0: it is off
+  bool usable_ = false;            // in the present view
+  uint64_t members_digest_ = 0;
+  Time outage_ends_ = Time::min();
+  bool ended_ = false;
 };
 
 }  // namespace quern::cluster::internal

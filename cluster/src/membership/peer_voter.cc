@@ -63,9 +63,4 @@ std::vector<remoting::ProcessId> PeerVoter::barred() const {
   return processes;
 }
 
-void PeerVoter::Reset() {
-  promises_.clear();
-  acknowledged_until_.clear();
-}
-
 }  // namespace quern::cluster::internal

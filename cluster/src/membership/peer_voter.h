@@ -36,9 +36,6 @@ class PeerVoter {
   bool Bars(const remoting::ProcessId& process) const { return promises_.contains(process); }
   std::vector<remoting::ProcessId> barred() const;
 
-  // Starts over in a new incarnation.
-  void Reset();
-
  private:
   struct Promised {
     uint64_t view_version = 0;

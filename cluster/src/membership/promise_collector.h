@@ -33,9 +33,6 @@ class PromiseCollector {
   // reached the view `known_version`.
   bool Suffice(const Member& victim, uint64_t known_version) const;
 
-  // Starts over in a new incarnation.
-  void Reset() { collections_.clear(); }
-
  private:
   struct Collection {
     uint64_t lease_id = 0;

@@ -38,12 +38,6 @@ class ReachMonitor {
   // Returns true if this member reaches no other, although one lives.
   bool IsIsolated() const;
 
-  // Starts over in a new incarnation.
-  void Reset() {
-    peers_.clear();
-    sessions_.clear();
-  }
-
  private:
   struct Peer {
     bool untried = false;  // there has been neither a session nor a successful probe

@@ -112,10 +112,4 @@ void RemovalRule::Note(const Member& victim, Wait& wait) {
                  read_again);
 }
 
-void RemovalRule::Reset() {
-  promises_.Reset();
-  waits_.clear();
-  first_version_ = context_.view == nullptr ? 0 : context_.view->version;
-}
-
 }  // namespace quern::cluster::internal

@@ -45,9 +45,6 @@ class RemovalRule {
   // Returns the way out of such a wait. It names the members that this process has never seen alive.
   std::string Advice() const;
 
-  // Starts over in a new incarnation.
-  void Reset();
-
  private:
   struct Wait {
     uint64_t lease_id = 0;

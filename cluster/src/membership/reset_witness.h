@@ -35,8 +35,6 @@ class ResetWitness {
   // Probes the process again, after an eviction based on this proof has failed.
   void Recheck(const remoting::ProcessId& process);
 
-  void Reset() { cases_.clear(); }
-
  private:
   struct Case {
     bool session_ended = false;

@@ -19,7 +19,6 @@ class SessionPlan {
 
   void OnView(const View& view);
   void OnSession(const remoting::ProcessId& process, bool stands);
-  void Reset() { peers_.clear(); }
 
  private:
   struct Peer {

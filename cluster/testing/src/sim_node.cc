@@ -175,14 +175,11 @@ void SimNode::JoinAgain() {
     world_.net.Close(process());
     world_.oracles.Closed(process());
     OpenEndpoint();
-    directory_->Reset(process());
-    if (!world_.options.opens_store) {
-      return membership_->Rejoin(Self(), kJoinTimeout, std::bind_front(&SimNode::OnJoined, this));
-    }
+    for (const ActivationInfo& hosted : directory_->hosted()) host_->Deactivate(hosted.id);
     if (membership_->former_store().identity != kFixedStore) {
       former_store_ = membership_->former_store();
     }
-    CreateProtocols(kFixedStore);  // idle until the store is open
+    CreateProtocols(kFixedStore);  // with opens_store, idle until the store is open
     if (!world_.options.recovers) return Join();
     recovery_ = std::make_unique<cluster::StoreRecovery>(
         *records_, *executor_,

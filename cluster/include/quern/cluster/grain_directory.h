@@ -184,10 +184,6 @@ class GrainDirectory {
   // Answers everything that waits with UNAVAILABLE, so that callers ask another member.
   void Close();
 
-  // Starts over as `new_self` after an eviction: deactivates the grains here and forgets
-  // everything. Continues with the next view.
-  void Reset(const remoting::ProcessId& new_self);
-
   // Returns true for the message types that OnMessage() handles.
   static bool Handles(std::string_view type);
 

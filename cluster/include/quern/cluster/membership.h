@@ -115,7 +115,8 @@ class MembershipObserver {
   virtual void OnHealth(const MembershipHealth& /*health*/) {}
 
   // Called when this incarnation has been removed from the view or has lost its lease. That is
-  // final; OnServingUntil(min) was called before. To continue, call Rejoin() as a new process.
+  // final; OnServingUntil(min) was called before. To continue, join with a new Membership
+  // and a new process id.
   virtual void OnEvicted(const Status& why) = 0;
 
   // Called when the control plane shows a view that does not descend from ours: it has lost writes
@@ -199,10 +200,6 @@ class Membership {
   //   FAILED_PRECONDITION  This process is no member; or `exited`, but that one answers or renews its lease.
   //   UNAVAILABLE          The control plane did not answer. The call may be repeated.
   void Down(std::string_view node_id, bool exited, Done done);
-
-  // Joins as a new process, after OnEvicted() or a failed Join(). `self` has a new process id, and
-  // therefore a new address.
-  void Rejoin(Member self, Duration timeout, Done done);
 
   // Returns the latest known view; nullptr before the first.
   ViewPtr view() const;

@@ -33,8 +33,7 @@ struct SimOptions {
   // Injected fault in the state store: saves overwrite without comparing revisions.
   bool blind_saves = false;
   int moves_per_second = 0;  // as in cluster::DirectoryOptions
-  // Each join reads the identity of the store and begins with a new Membership and GrainDirectory, as
-  // in production. Required if the store loses writes. Otherwise the node uses Membership::Rejoin().
+  // Each join reads the identity of the store, as in production. Required if the store loses writes.
   bool opens_store = false;
   // With opens_store: nodes recover a store that has lost writes, as a ClusterNode does by default.
   bool recovers = false;
