@@ -75,8 +75,7 @@ std::string DatacenterOfFolder(const ClusterNodeOptions& options) {
 // so those beside another datacenter do not count.
 class FormerStateSearch {
  public:
-  FormerStateSearch(const AddedDatacenter& added, Executor& executor)
-      : added_(added), executor_(executor) {}
+  explicit FormerStateSearch(const AddedDatacenter& added) : added_(added) {}
 
   // Returns what the setting would hide and how to move that, or "".
   StatusOr<std::string> Run() {
@@ -194,10 +193,8 @@ class FormerStateSearch {
   }
 
   StatusOr<PlaneEpochs::Sight> Read(cluster::ControlPlane& plane, bool is_global) const {
-    return PlaneEpochs(
-               {plane, options_.cluster, is_global, options_.lease, kSearchTimeout, NullLogger()},
-               executor_)
-        .Read();
+    return PlaneEpochs::Read(
+        {plane, options_.cluster, is_global, options_.lease, kSearchTimeout, NullLogger()});
   }
 
   // Returns true if a node has ever joined there. A global control plane has no view.
@@ -285,7 +282,6 @@ class FormerStateSearch {
 
   const AddedDatacenter& added_;
   const ClusterNodeOptions& options_ = added_.options;
-  Executor& executor_;
   std::vector<std::string> datacenters_;            // that the global control plane knows
   std::map<std::string, cluster::Record> records_;  // of those
 };
@@ -294,12 +290,10 @@ class FormerStateSearch {
 
 Status AddedDatacenter::Confirm() const {
   if (global == nullptr && DatacenterOfFolder(options).empty()) return absl::OkStatus();
-  const auto thread = remoting::AsioIo::Start({.name = "quern-store", .spin = Duration::zero()});
-  if (!thread.ok()) return thread.status();
   const Time deadline = TimeAfter(SystemClock().Now(), options.join_timeout);
   StatusOr<std::string> hidden;
   for (;; PauseThread(kSearchPause)) {
-    hidden = FormerStateSearch(*this, **thread).Run();
+    hidden = FormerStateSearch(*this).Run();
     if (hidden.ok()) break;
     if (SystemClock().Now() < deadline) continue;
     return absl::UnavailableError(OptionName("datacenter") +

@@ -41,11 +41,6 @@ RegionStore::~RegionStore() {
 Status RegionStore::Open(cluster::ControlPlane& global,
                          const ControlPlaneSource::Options& source_options, bool accepts_loss) {
   const std::string& url = options_.region_state_store;
-  if (!url.empty()) {
-    auto thread = remoting::AsioIo::Start({.name = "quern-region", .spin = Duration::zero()});
-    if (!thread.ok()) return thread.status();
-    thread_ = *std::move(thread);
-  }
   Status same =
       RepeatRegionStep(options_.join_timeout, [&] { return Compare(global, accepts_loss); });
   return !same.ok() || url.empty() || IsDatabaseUrl(url) ? same : Connect(source_options);
@@ -78,10 +73,8 @@ Status RegionStore::Compare(cluster::ControlPlane& global, bool accepts_loss) {
 }
 
 StatusOr<bool> RegionStore::HasRun(cluster::ControlPlane& global) const {
-  const auto sight = PlaneEpochs({global, options_.cluster, /*is_global=*/true, options_.lease,
-                                  kRegionCallTimeout, NullLogger()},
-                                 *thread_)
-                         .Read();
+  const auto sight = PlaneEpochs::Read({global, options_.cluster, /*is_global=*/true,
+                                        options_.lease, kRegionCallTimeout, NullLogger()});
   if (!sight.ok()) return sight.status();
   if (sight->mark.id == 0) return false;
   const std::string key =
@@ -92,6 +85,9 @@ StatusOr<bool> RegionStore::HasRun(cluster::ControlPlane& global) const {
 }
 
 Status RegionStore::Connect(const ControlPlaneSource::Options& source_options) {
+  auto thread = remoting::AsioIo::Start({.name = "quern-region", .spin = Duration::zero()});
+  if (!thread.ok()) return thread.status();
+  thread_ = *std::move(thread);
   auto source =
       OpenControlPlane(*ParseControlPlaneUrl("", options_.region_state_store), source_options);
   if (!source.ok()) return source.status();

@@ -53,7 +53,7 @@ class RegionStore {
 
   const ClusterNodeOptions& options_;
   std::map<std::string, std::string> regions_;
-  std::unique_ptr<remoting::AsioIo> thread_;  // null without a region's store
+  std::unique_ptr<remoting::AsioIo> thread_;  // null unless the store is on NATS
   std::unique_ptr<ControlPlaneSource> source_;
   std::unique_ptr<cluster::ControlPlane> plane_;
   std::unique_ptr<StateCatalog> catalog_;
