@@ -157,8 +157,8 @@ class ClusterNode::Impl {
   const std::shared_ptr<std::atomic<bool>> may_roll_back_ =
       std::make_shared<std::atomic<bool>>(true);
   internal::NodeGuards guards_{options_, lost_values_, *logger_};
-  std::unique_ptr<internal::MembersFile> members_file_;   // may be null
-  std::unique_ptr<internal::MembersFile> gateways_file_;  // likewise
+  std::unique_ptr<internal::NoteWriter> members_file_;   // may be null
+  std::unique_ptr<internal::NoteWriter> gateways_file_;  // likewise
   internal::NodeWire wire_{security_.client_rules};
   internal::HomeGuard homes_{options_, *logger_};
   std::unique_ptr<System> system_;
@@ -262,10 +262,10 @@ Status ClusterNode::Impl::AskLastMembers() {
   node.logger = logger_;
   node.wire = options_.wire;
   if (!options_.data.empty() && url_.kind != ControlPlaneUrl::Kind::kEmbedded) {
-    auto file = internal::MembersFile::Open(options_.data, node);
+    auto file = internal::OpenMembersFile(options_.data, node);
     if (file.ok()) members_file_.swap(*file);
     if (file.ok() && global_ != nullptr) {
-      file = internal::MembersFile::Open(options_.data, node, global_.get());
+      file = internal::OpenMembersFile(options_.data, node, global_.get());
       if (file.ok()) gateways_file_.swap(*file);
     }
     if (!file.ok()) return file.status();

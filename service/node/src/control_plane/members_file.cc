@@ -16,9 +16,9 @@ constexpr size_t kMembersKeptMax = 16;
 
 }  // namespace
 
-StatusOr<std::unique_ptr<MembersFile>> MembersFile::Open(const std::string& folder,
-                                                         const cluster::NodeOptions& node,
-                                                         cluster::ControlPlane* global) {
+StatusOr<std::unique_ptr<NoteWriter>> OpenMembersFile(const std::string& folder,
+                                                      const cluster::NodeOptions& node,
+                                                      cluster::ControlPlane* global) {
   const std::string option = global != nullptr ? "global_control_plane" : "control_plane";
   std::string path = folder + "/" + option + "." + cluster::EscapeKeyToken(node.cluster_id);
   if (!node.datacenter.empty()) path += "." + cluster::EscapeKeyToken(node.datacenter);
@@ -36,17 +36,15 @@ StatusOr<std::unique_ptr<MembersFile>> MembersFile::Open(const std::string& fold
         absl::IsFailedPrecondition(same) ? "; for a separate cluster, remove " + path : "";
     return Status(same.code(), OptionName(option) + ": " + std::string(same.message()) + advice);
   }
-  auto writer = NoteWriter::Start({std::move(path), "", "a copied control plane", *node.logger});
-  if (!writer.ok()) return writer.status();
-  return std::unique_ptr<MembersFile>(new MembersFile(*std::move(writer)));
+  return NoteWriter::Start({std::move(path), "", "a copied control plane", *node.logger});
 }
 
-void MembersFile::Keep(const std::vector<std::string>& addresses) {
+void KeepAddresses(const std::vector<std::string>& addresses, NoteWriter& file) {
   std::string text;
   for (size_t i = 0; i < std::min(addresses.size(), kMembersKeptMax); ++i) {
     text += addresses[i] + "\n";
   }
-  writer_->Keep(std::move(text), Duration::zero());
+  file.Keep(std::move(text), Duration::zero());
 }
 
 }  // namespace quern::internal

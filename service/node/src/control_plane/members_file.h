@@ -6,7 +6,6 @@
 
 #include <memory>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "control_plane/note_file.h"
@@ -14,22 +13,14 @@
 
 namespace quern::internal {
 
-class MembersFile {
- public:
-  // Reads the file of that node in `folder`, if there is one, and asks its members. Blocks the thread, and
-  // fails as CheckRunningMembers(). With `global`, it is the file of the other datacenters' gateways.
-  static StatusOr<std::unique_ptr<MembersFile>> Open(const std::string& folder,
-                                                     const cluster::NodeOptions& node,
-                                                     cluster::ControlPlane* global = nullptr);
+// Reads the file of that node in `folder`, if there is one, and asks its members. Blocks the thread, and
+// fails as CheckRunningMembers(). With `global`, it is the file of the other datacenters' gateways.
+StatusOr<std::unique_ptr<NoteWriter>> OpenMembersFile(const std::string& folder,
+                                                      const cluster::NodeOptions& node,
+                                                      cluster::ControlPlane* global = nullptr);
 
-  // Replaces the file on a thread of its own. A failure is logged. Never waits.
-  void Keep(const std::vector<std::string>& addresses);
-
- private:
-  explicit MembersFile(std::unique_ptr<NoteWriter> writer) : writer_(std::move(writer)) {}
-
-  const std::unique_ptr<NoteWriter> writer_;
-};
+// Replaces the file on a thread of its own. A failure is logged. Never waits.
+void KeepAddresses(const std::vector<std::string>& addresses, NoteWriter& file);
 
 }  // namespace quern::internal
 

@@ -31,16 +31,16 @@ constexpr Duration kTimeToAnnounce = std::chrono::seconds(2);
 // thread does not. Limiting each sleep bounds the difference.
 constexpr Duration kSleepMax = std::chrono::minutes(1);
 
-void KeepMembers(const cluster::ViewInfo& view, MembersFile& file) {
+void KeepMembers(const cluster::ViewInfo& view, NoteWriter& file) {
   std::vector<std::string> addresses;
   addresses.reserve(view.members.size());
   for (const cluster::MemberInfo& member : view.members)
     addresses.push_back(member.address.address);
-  if (!addresses.empty()) file.Keep(addresses);
+  if (!addresses.empty()) KeepAddresses(addresses, file);
 }
 
 // A registry that knows no other datacenter may not have read them yet, so the file stays.
-void KeepGateways(const datacenter::Registry& registry, const std::string& own, MembersFile& file) {
+void KeepGateways(const datacenter::Registry& registry, const std::string& own, NoteWriter& file) {
   const auto all = registry.All();
   std::vector<std::string> addresses;
   for (const auto& other : all) {
@@ -48,7 +48,7 @@ void KeepGateways(const datacenter::Registry& registry, const std::string& own, 
     for (const remoting::PeerAddress& gateway : other.gateways)
       addresses.push_back(gateway.address);
   }
-  if (all.size() > 1) file.Keep(addresses);
+  if (all.size() > 1) KeepAddresses(addresses, file);
 }
 
 }  // namespace

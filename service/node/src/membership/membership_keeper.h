@@ -41,8 +41,8 @@ class MembershipKeeper {
     Duration exit_after = Duration::max();
     bool recovers = false;  // as ClusterNodeOptions::recover_control_plane
     // These keep the members, and the gateways of the other datacenters. They may be null.
-    MembersFile* members_file = nullptr;
-    MembersFile* gateways_file = nullptr;
+    NoteWriter* members_file = nullptr;
+    NoteWriter* gateways_file = nullptr;
   };
 
   // The system, the wire and the objects that the options refer to must outlive the keeper.

@@ -35,16 +35,6 @@ constexpr Duration kSearchPause = std::chrono::milliseconds(100);
 // The record of a running datacenter changes within so many periods of renewal.
 constexpr int kRecordRenewalsWatched = 3;
 
-StatusOr<bool> CatalogHasStates(StateCatalog& catalog, const std::string& kind = "") {
-  bool found = false;
-  const Status listed = catalog.ForEach(kind, kSearchTimeout, [&](const StoredState& state) {
-    found = state.id.kind != kStoreKind;
-    return found ? absl::CancelledError("one is enough") : absl::OkStatus();
-  });
-  if (!found && !listed.ok()) return listed;
-  return found;
-}
-
 // Returns another datacenter of the cluster that has left a count of states in the data folder, or "". The folder of a
 // running node is shared, and so proves nothing.
 std::string DatacenterOfFolder(const ClusterNodeOptions& options) {
@@ -147,7 +137,7 @@ class FormerStateSearch {
     if (added_.database != nullptr) database = OpenExisting(place);
     if (!database.ok() && *plane == nullptr) return false;
     for (const std::string& kind : kinds) {
-      StatusOr<bool> found = database.ok() ? CatalogHasStates(*database->catalog, kind)
+      StatusOr<bool> found = database.ok() ? HasStates(*database->catalog, kSearchTimeout, kind)
                                            : PlaneHasStates(**plane, kind);
       if (found.value_or(true)) return found;
     }
@@ -218,7 +208,7 @@ class FormerStateSearch {
     if (StatusOr<bool> used = WasUsed(added_.own); used.value_or(true)) return used;
     if (Status listed = ListDatacenters(); !listed.ok()) return listed;
     if (std::ranges::count(datacenters_, options_.datacenter) > 0) return true;
-    return added_.database != nullptr ? CatalogHasStates(*added_.database)
+    return added_.database != nullptr ? HasStates(*added_.database, kSearchTimeout)
                                       : HasStates(added_.own, options_.cluster, kSearchTimeout);
   }
 
@@ -263,7 +253,7 @@ class FormerStateSearch {
     if (added_.database == nullptr || !datacenters_.empty()) return false;
     const StatusOr<StateDatabase> former = OpenExisting(options_.cluster);
     return former.ok() && former->name != added_.global_database &&
-           CatalogHasStates(*former->catalog).value_or(false);
+           HasStates(*former->catalog, kSearchTimeout).value_or(false);
   }
 
   bool FolderShowsStates() const {

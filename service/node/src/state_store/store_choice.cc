@@ -120,9 +120,9 @@ StatusOr<bool> HasStates(cluster::ControlPlane& plane, const std::string& cluste
   return !states->empty();
 }
 
-StatusOr<bool> HasStates(StateCatalog& database, Duration timeout) {
+StatusOr<bool> HasStates(StateCatalog& database, Duration timeout, const std::string& kind) {
   bool has_states = false;
-  const Status read = database.ForEach("", timeout, [&](const StoredState& state) {
+  const Status read = database.ForEach(kind, timeout, [&](const StoredState& state) {
     has_states = state.id.kind != kStoreKind;
     return has_states ? absl::CancelledError("one is enough") : absl::OkStatus();
   });

@@ -45,8 +45,8 @@ struct StoreChoice {
 StatusOr<bool> HasStates(cluster::ControlPlane& plane, const std::string& cluster,
                          Duration timeout);
 
-// Returns true if the database has states of grains.
-StatusOr<bool> HasStates(StateCatalog& database, Duration timeout);
+// Returns true if the database has states of grains: of that kind, or for "" of any.
+StatusOr<bool> HasStates(StateCatalog& database, Duration timeout, const std::string& kind = "");
 
 // Succeeds if both stores show that no restore or import into them is unfinished, and that no migration has left them.
 //   FAILED_PRECONDITION  One shows that.
