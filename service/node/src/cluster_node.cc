@@ -275,14 +275,13 @@ Status ClusterNode::Impl::AskLastMembers() {
 
 Status ClusterNode::Impl::OpenStores() {
   constexpr auto kEmbedded = ControlPlaneUrl::Kind::kEmbedded;
-  const bool accepts_loss = internal::AcceptsLosses(options_);
   Status status;
   if (global_ != nullptr)
-    status = region_.Open(
-        *global_, internal::RegionSourceOptionsOf(options_, GlobalSourceOptions()), accepts_loss);
+    status =
+        region_.Open(*global_, internal::RegionSourceOptionsOf(options_, GlobalSourceOptions()));
   if (!status.ok()) return status;
   status = stores_.Open({records_.get(), url_.kind == kEmbedded},
-                        {global_.get(), global_url_.kind == kEmbedded, &region_}, accepts_loss);
+                        {global_.get(), global_url_.kind == kEmbedded, &region_});
   return status.ok() && global_ != nullptr ? region_.Record(*global_) : status;
 }
 
@@ -435,10 +434,8 @@ Status ClusterNode::Impl::StartHttpPort() {
                  "the HTTP port stays closed, because the program exposes nothing");
     return absl::OkStatus();
   }
-  StatusOr<std::string> listen =
-      internal::CompleteAddress(OptionName("http.listen"), options.listen);
-  if (!listen.ok()) return listen.status();
-  options.listen = *std::move(listen);
+  // CheckEachValue() has accepted the address.
+  options.listen = *internal::CompleteAddress("", options.listen);
   if (options.title.empty()) options.title = options_.cluster;
   auto port = HttpPort::StartClosed(*system_, std::move(options));
   if (port.ok()) http_.swap(*port);

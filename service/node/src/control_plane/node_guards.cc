@@ -53,7 +53,7 @@ StatusOr<std::shared_ptr<cluster::StoreGuard>> NodeGuards::Start(cluster::Contro
                                                                  const std::string& place) {
   cluster::StoreGuardOptions options{.cluster = options_.cluster,
                                      .name = name,
-                                     .accepts_losses = AcceptsLosses(options_),
+                                     .accepts_losses = options_.serve_after_any_loss,
                                      .logger = &logger_,
                                      .accepted_losses = options_.accept_loss};
   options.audit_every =
@@ -122,14 +122,14 @@ StatusOr<std::shared_ptr<durable::StreamWitness>> NodeGuards::GuardStreams() {
   auto& shown = system_->Service<cluster::internal::StoreGuards>();
   std::shared_ptr<cluster::StoreGuard> own = shown.Own();
   if (own != nullptr && own->name() != kOwnStore) own = nullptr;
-  const auto guard =
-      std::make_shared<StreamGuard>(StreamGuard::Options{.plane = *records_,
-                                                         .executor = *stream_thread_,
-                                                         .cluster = options_.cluster,
-                                                         .plane_guard = std::move(own),
-                                                         .accepts_losses = AcceptsLosses(options_),
-                                                         .accepted_losses = options_.accept_loss,
-                                                         .logger = logger_});
+  const auto guard = std::make_shared<StreamGuard>(
+      StreamGuard::Options{.plane = *records_,
+                           .executor = *stream_thread_,
+                           .cluster = options_.cluster,
+                           .plane_guard = std::move(own),
+                           .accepts_losses = options_.serve_after_any_loss,
+                           .accepted_losses = options_.accept_loss,
+                           .logger = logger_});
   guarded_.push_back({stream_thread_.get(), nullptr, guard});
   shown.Add(guard);
   return guard;

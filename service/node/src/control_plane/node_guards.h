@@ -22,11 +22,6 @@
 
 namespace quern::internal {
 
-// Returns true if an operator has decided that each loss of state is accepted. consent.h is for single ones.
-inline bool AcceptsLosses(const ClusterNodeOptions& options) {
-  return options.serve_after_any_loss;
-}
-
 class NodeGuards {
  public:
   // The references must outlive it.

@@ -12,11 +12,8 @@ namespace quern::internal {
 StatusOr<std::unique_ptr<admin::Server>> AdminHost::StartServer(
     System& system, std::vector<admin::Setting> settings) {
   admin::Options options = options_.admin;
-  if (!options.listen.empty()) {
-    StatusOr<std::string> listen = CompleteAddress(OptionName("admin.listen"), options.listen);
-    if (!listen.ok()) return listen.status();
-    options.listen = *std::move(listen);
-  }
+  // CheckEachValue() has accepted the address.
+  if (!options.listen.empty()) options.listen = *CompleteAddress("", options.listen);
   auto server = admin::Server::Start(
       system, wire_.streams(), *this,
       {.cluster = options_.cluster,

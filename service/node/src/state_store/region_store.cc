@@ -39,15 +39,14 @@ RegionStore::~RegionStore() {
 }
 
 Status RegionStore::Open(cluster::ControlPlane& global,
-                         const ControlPlaneSource::Options& source_options, bool accepts_loss) {
+                         const ControlPlaneSource::Options& source_options) {
   const std::string& url = options_.region_state_store;
-  Status same =
-      RepeatRegionStep(options_.join_timeout, [&] { return Compare(global, accepts_loss); });
+  Status same = RepeatRegionStep(options_.join_timeout, [&] { return Compare(global); });
   return !same.ok() || url.empty() || IsDatabaseUrl(url) ? same : Connect(source_options);
 }
 
 // The first node of a datacenter writes the note before it joins, so the note is read last.
-Status RegionStore::Compare(cluster::ControlPlane& global, bool accepts_loss) {
+Status RegionStore::Compare(cluster::ControlPlane& global) {
   const std::string region = StoreRegionOf(options_);
   const StatusOr<bool> has_run = region.empty() ? false : HasRun(global);
   if (!has_run.ok()) return has_run.status();
@@ -56,7 +55,7 @@ Status RegionStore::Compare(cluster::ControlPlane& global, bool accepts_loss) {
   regions_ = *std::move(notes);
   const auto note = regions_.find(options_.datacenter);
   const std::string before = note != regions_.end() ? note->second : *has_run ? "" : region;
-  if (before == region || accepts_loss) return absl::OkStatus();
+  if (before == region) return absl::OkStatus();
   const std::string way_out = before.empty()
                                   ? "the global store, which this setting would hide. Stop all "
                                     "nodes, and run: quern migrate --cluster " +

@@ -31,8 +31,7 @@ class RegionStore {
 
   // Compares the setting with the notes in `global`, and connects with `source_options` if it names NATS.
   //   FAILED_PRECONDITION  The home has its state in another store, and that loss is not accepted.
-  Status Open(cluster::ControlPlane& global, const ControlPlaneSource::Options& source_options,
-              bool accepts_loss);
+  Status Open(cluster::ControlPlane& global, const ControlPlaneSource::Options& source_options);
 
   // Writes the note of this datacenter. Call it once the store has been confirmed.
   Status Record(cluster::ControlPlane& global);
@@ -47,7 +46,7 @@ class RegionStore {
   StateCatalog* catalog() const { return catalog_.get(); }
 
  private:
-  Status Compare(cluster::ControlPlane& global, bool accepts_loss);
+  Status Compare(cluster::ControlPlane& global);
   StatusOr<bool> HasRun(cluster::ControlPlane& global) const;
   Status Connect(const ControlPlaneSource::Options& source_options);
 

@@ -99,10 +99,9 @@ SeparateStores::~SeparateStores() {
   if (first_choice_ != nullptr && !is_serving_) first_choice_->Withdraw();
 }
 
-Status SeparateStores::Open(const Plane& own, const Plane& global, bool accepts_loss) {
+Status SeparateStores::Open(const Plane& own, const Plane& global) {
   own_plane_ = own;
   global_plane_ = global;
-  accepts_loss_ = accepts_loss;
   if (!own.is_embedded)
     first_choice_ = std::make_unique<FirstChoice>(options_, *own.connection, kCallTimeout);
   if (StateStore* const programs = options_.system.state_store)
@@ -281,7 +280,7 @@ StatusOr<std::shared_ptr<SeparateGuard>> SeparateStores::NewGuard(StateStore& st
                              .is_programs = is_programs,
                              .lease = lease,
                              .may_be_unaudited = options_.allow_unaudited_store,
-                             .accepts_losses = accepts_loss_,
+                             .accepts_losses = options_.serve_after_any_loss,
                              .accepted_losses = options_.accept_loss,
                              .audit_every = every,
                              .lost_values = lost_values_,

@@ -41,9 +41,8 @@ class SeparateStores {
   SeparateStores(const SeparateStores&) = delete;
   SeparateStores& operator=(const SeparateStores&) = delete;
 
-  // Also refuses options that would hide state, with FAILED_PRECONDITION. `accepts_loss` makes the guards
-  // accept each loss. Blocks the thread.
-  Status Open(const Plane& own, const Plane& global, bool accepts_loss);
+  // Also refuses options that would hide state, with FAILED_PRECONDITION. Blocks the thread.
+  Status Open(const Plane& own, const Plane& global);
 
   // Guards the store of an embedded control plane, if that is a file. Blocks the thread.
   Status AddStateFile(StateStore& store);
@@ -100,7 +99,6 @@ class SeparateStores {
   Plane own_plane_;
   Plane global_plane_;
   std::unique_ptr<FirstChoice> first_choice_;
-  bool accepts_loss_ = false;
   System* system_ = nullptr;
   std::atomic<bool> is_serving_ = false;
   // Any thread may host a kind. After Attach(), this guards leases_ and silent_planes_.
