@@ -18,17 +18,10 @@ std::string RegionNotePrefix(const std::string& cluster) {
   return cluster::EscapeKeyToken(cluster) + ".region_of";
 }
 
-StatusOr<std::vector<cluster::Record>> ListBelow(const RegionNotes& notes,
-                                                 const std::string& prefix) {
-  return BlockFor<std::vector<cluster::Record>>(notes.timeout, [&](auto done) {
-    notes.global.List(cluster::Table::kControl, prefix, notes.timeout, done);
-  });
-}
-
 }  // namespace
 
 StatusOr<std::map<std::string, std::string>> RegionNotes::Read() const {
-  const auto records = ListBelow(*this, RegionNotePrefix(cluster));
+  const auto records = ListControl(global, RegionNotePrefix(cluster), timeout);
   if (!records.ok()) return records.status();
   std::map<std::string, std::string> regions;
   for (const cluster::Record& record : *records) {
@@ -52,11 +45,11 @@ Status RegionNotes::Write(const std::string& datacenter, const std::string& regi
 // The first node of a region notes its store, creates the identity, notes its region, and then joins. So the
 // regions are read last.
 StatusOr<bool> RegionNotes::OnlyRegionsHaveRun(uint64_t identity) const {
-  const auto stores = ListBelow(*this, cluster::internal::StateStoreNoteKey(cluster));
+  const auto stores = ListControl(global, cluster::internal::StateStoreNoteKey(cluster), timeout);
   if (!stores.ok()) return stores.status();
   if (stores->empty()) return false;
   const cluster::KeySpace keys(cluster, identity);
-  const auto joined = ListBelow(*this, keys.Prefix("datacenter"));
+  const auto joined = ListControl(global, keys.Prefix("datacenter"), timeout);
   if (!joined.ok()) return joined.status();
   auto regions = Read();
   if (!regions.ok()) return regions.status();

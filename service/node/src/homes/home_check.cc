@@ -142,8 +142,7 @@ StatusOr<HomeCheck::Result> HomeCheck::RunOnce() {
 StatusOr<std::map<std::string, HomeCheck::Kind>> HomeCheck::Read() const {
   const std::string prefix = HomeNote::KeyOf(options_.cluster, "");
   const Duration timeout = std::min(kHomeCheckTimeout, options_.join_timeout);
-  const auto records = BlockFor<std::vector<cluster::Record>>(
-      timeout, [&](auto done) { global_.List(cluster::Table::kControl, prefix, timeout, done); });
+  const auto records = ListControl(global_, prefix, timeout);
   if (!records.ok()) return records.status();
   std::map<std::string, Kind> kinds;
   for (const auto& [kind, scope] : scopes_)

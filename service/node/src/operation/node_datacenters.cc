@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <memory>
 #include <utility>
 
 #include <absl/strings/escaping.h>
-#include <absl/synchronization/mutex.h>
 
 #include "options/environment.h"
 #include "quern/cluster/wake_event.h"
@@ -19,23 +19,6 @@ using Info = DatacenterMap::Info;
 constexpr Duration kPollEvery = std::chrono::milliseconds(10);
 constexpr Duration kChangeTimeout = std::chrono::seconds(10);
 constexpr size_t kNameBytesShown = 255;
-
-// The result of a write, which may arrive after its caller has given up.
-class Outcome {
- public:
-  void Set(Status status) {
-    absl::MutexLock lock(&mutex_);
-    status_ = std::move(status);
-  }
-  std::optional<Status> Get() const {
-    absl::MutexLock lock(&mutex_);
-    return status_;
-  }
-
- private:
-  mutable absl::Mutex mutex_;
-  std::optional<Status> status_ ABSL_GUARDED_BY(mutex_);
-};
 
 Status Tried(const char* verb, std::string_view name, const Status& status) {
   if (status.ok()) return status;
@@ -91,21 +74,21 @@ StatusOr<DatacenterMap> NodeDatacenters::AwaitMap(Time deadline) const {
 
 // All changes are idempotent, so one is repeated after a timeout, and after an eviction has cancelled it.
 Status NodeDatacenters::Change(std::string_view name, const Write& write) {
-  std::shared_ptr<Outcome> outcome;  // of the write that is under way
+  std::future<Status> outcome;  // of the write that is under way, which may end after this call
   bool has_written = false;
   const Status status = Poll(Within(kChangeTimeout), [&](const DatacenterMap& map) -> Status {
     const StatusOr<const Info*> info = map.Find(name);
     if (!info.ok()) return info.status();
-    if (outcome == nullptr) {
+    if (!outcome.valid()) {
       keeper_.WithDatacenter([&](datacenter::Node& node) {
         has_written = true;
-        outcome = std::make_shared<Outcome>();
+        const auto answer = std::make_shared<std::promise<Status>>();
+        outcome = answer->get_future();
         write(*node.registry(), (*info)->id,
-              [outcome](Status written) { outcome->Set(std::move(written)); });
+              [answer](Status written) { answer->set_value(std::move(written)); });
       });
-    } else if (const std::optional<Status> written = outcome->Get()) {
-      if (!IsTransient(*written)) return *written;
-      outcome = nullptr;
+    } else if (outcome.wait_for(Duration::zero()) == std::future_status::ready) {
+      if (Status written = outcome.get(); !IsTransient(written)) return written;
     }
     return absl::DeadlineExceededError(
         "the global control plane has not confirmed the change; check that it is running");

@@ -43,9 +43,7 @@ class PlaneCrashStore final : public CrashStore {
   }
 
   StatusOr<std::vector<Record>> ListProcesses() override {
-    return BlockFor<std::vector<Record>>(kCrashStoreTimeout, [&](auto done) {
-      plane_.List(Table::kControl, processes_, kCrashStoreTimeout, done);
-    });
+    return ListControl(plane_, processes_, kCrashStoreTimeout);
   }
 
   Status DeleteProcess(const Record& record) override {

@@ -114,9 +114,7 @@ class FormerStateSearch {
 
   StatusOr<std::vector<std::string>> LocalKinds() const {
     const std::string prefix = HomeNote::KeyOf(options_.cluster, "");
-    const auto records = BlockFor<std::vector<cluster::Record>>(kSearchTimeout, [&](auto done) {
-      added_.global->List(cluster::Table::kControl, prefix, kSearchTimeout, done);
-    });
+    const auto records = ListControl(*added_.global, prefix, kSearchTimeout);
     if (!records.ok()) return records.status();
     std::vector<std::string> kinds;
     for (const cluster::Record& record : *records) {
@@ -217,10 +215,7 @@ class FormerStateSearch {
     const StatusOr<PlaneEpochs::Sight> global = Read(*added_.global, /*is_global=*/true);
     if (!global.ok() || global->mark.id == 0) return global.status();
     const cluster::KeySpace keys(options_.cluster, global->mark.id);
-    const auto records = BlockFor<std::vector<cluster::Record>>(kSearchTimeout, [&](auto done) {
-      added_.global->List(cluster::Table::kControl, keys.Prefix("datacenter"), kSearchTimeout,
-                          done);
-    });
+    const auto records = ListControl(*added_.global, keys.Prefix("datacenter"), kSearchTimeout);
     if (!records.ok()) return records.status();
     for (const cluster::Record& record : *records) {
       const StatusOr<std::string> name = keys.IdOf("datacenter", record.key);

@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "quern/cluster/control_plane.h"
 #include "quern/cluster/wake_event.h"
@@ -36,6 +37,14 @@ inline StatusOr<cluster::Record> ReadControl(cluster::ControlPlane& plane, const
   StatusOr<cluster::Record> read = BlockFor<cluster::Record>(
       timeout, [&](auto done) { plane.Get(cluster::Table::kControl, key, timeout, done); });
   return absl::IsNotFound(read.status()) ? cluster::Record{key, "", 0} : read;
+}
+
+// Returns the records of Table::kControl below `prefix`.
+inline StatusOr<std::vector<cluster::Record>> ListControl(cluster::ControlPlane& plane,
+                                                          const std::string& prefix,
+                                                          Duration timeout) {
+  return BlockFor<std::vector<cluster::Record>>(
+      timeout, [&](auto done) { plane.List(cluster::Table::kControl, prefix, timeout, done); });
 }
 
 // Writes a record at the revision that it was read with. An empty value deletes it.
