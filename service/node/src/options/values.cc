@@ -4,26 +4,12 @@
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <ranges>
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
 
 namespace quern::internal {
-namespace {
-
-std::string Word(std::string_view text) {
-  return absl::AsciiStrToLower(std::string(TrimSpace(text)));
-}
-
-// Removes the first `size` bytes, or all, and the spaces behind them. Returns the former.
-std::string_view Take(std::string_view& text, size_t size) {
-  const std::string_view taken = text.substr(0, size);
-  text = TrimSpace(text.substr(taken.size()));
-  return taken;
-}
-
-}  // namespace
-
 std::string_view TrimSpace(std::string_view text) {
   constexpr std::string_view kSpace = " \t\r\n";
   text.remove_prefix(std::min(text.find_first_not_of(kSpace), text.size()));
@@ -58,7 +44,7 @@ std::optional<int64_t> ParseInteger(std::string_view text) {
 }
 
 std::optional<bool> ParseYesOrNo(std::string_view text) {
-  const std::string word = Word(text);
+  const std::string word = absl::AsciiStrToLower(std::string(TrimSpace(text)));
   if (word == "yes" || word == "true" || word == "on" || word == "1") return true;
   if (word == "no" || word == "false" || word == "off" || word == "0") return false;
   return std::nullopt;
@@ -66,10 +52,9 @@ std::optional<bool> ParseYesOrNo(std::string_view text) {
 
 std::vector<std::string> SplitList(std::string_view text) {
   std::vector<std::string> items;
-  while (!text.empty()) {
-    const std::string_view item = TrimSpace(Take(text, text.find(',')));
+  for (const auto part : std::views::split(text, ',')) {
+    const std::string_view item = TrimSpace(std::string_view(part));
     if (!item.empty()) items.emplace_back(item);
-    Take(text, 1);
   }
   return items;
 }
