@@ -59,7 +59,6 @@ Status SetParameter(Message& request, const std::string& name, const std::string
   return absl::OkStatus();
 }
 
-// The mapping is that of google/rpc/code.proto, but a refusal by the state is a conflict.
 // Keeps the first `count` rows, and sets `next` if there were more.
 void CutRows(const Method& method, const Field& rows, int count, Message& response) {
   const pb::Reflection& access = *response.GetReflection();
