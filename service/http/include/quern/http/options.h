@@ -88,7 +88,8 @@ struct HttpOptions {
   int connections_max = 16'384;
   int calls_max =
       4'096;  // in flight, and half as many for one grain; further ones get the status 429
-  // The common name of a client's certificate names its caller. Otherwise all certificates are one caller.
+  // The common name of a client's certificate names its caller. Otherwise that caller has no name, but
+  // the subject of its certificate still keeps its idempotency keys apart from those of others.
   bool callers_by_certificate = false;
   // The time between two requests on a connection. Set it above that of the load balancer.
   Duration idle_timeout = std::chrono::seconds(75);
