@@ -138,7 +138,7 @@ class RequestTest(Case):
                 collector = self.collector()
                 node = self.node(written.format(collector.port))
                 node.say("odd")
-                wait_for(collector.spans)
+                node.stop()  # sends the span without its delay
                 self.assertEqual(collector.requests[0]["path"], path)
                 self.assertNotIn("secret", node.log())
 
@@ -291,14 +291,22 @@ class FailureTest(Case):
         self.assertEqual(node.stop(), 0)
         self.assertIn("exported=0 dropped=40001", node.log())
 
+
+class UnreachableTest(unittest.TestCase):
+    """Its name makes it run last. The attempts of its node take half a minute, which passes during the other cases."""
+
     def test_a_collector_that_is_away_is_logged_once(self):
-        with socket.socket() as held:  # bound and not listening, so connections are refused
-            held.bind(("127.0.0.1", 0))
-            node = self.node(f"127.0.0.1:{held.getsockname()[1]}")
-            node.say("odd")
-            wait_for(lambda: node.metric(DROPPED, "undelivered") == 1)
-            self.assertEqual(node.stop(), 0)
-        self.assertEqual(node.log().count("cannot connect: Connection refused"), 1)
+        wait_for(lambda: self.node.metric(DROPPED, "undelivered") == 1)
+        self.assertEqual(self.node.stop(), 0)
+        self.assertEqual(self.node.log().count("cannot connect: Connection refused"), 1)
+
+
+def setUpModule():
+    held = unittest.enterModuleContext(socket.socket())  # bound and not listening, so connections are refused
+    held.bind(("127.0.0.1", 0))
+    UnreachableTest.node = node = Node(PROGRAM, ("cart", "stock"), {"QUERN_TRACE_SAMPLE": "100%", "QUERN_OTLP_ENDPOINT": f"127.0.0.1:{held.getsockname()[1]}"})
+    unittest.addModuleCleanup(node.end)
+    assert (node.greeting, node.say("odd")) == ("started", "OK"), node.greeting
 
 
 if __name__ == "__main__":
