@@ -74,7 +74,9 @@ StatusOr<DatacenterMap> NodeDatacenters::AwaitMap(Time deadline) const {
 
 // All changes are idempotent, so one is repeated after a timeout, and after an eviction has cancelled it.
 Status NodeDatacenters::Change(std::string_view name, const Write& write) {
-  std::future<Status> outcome;  // of the write that is under way, which may end after this call
+  // These belong to the write that is under way, which may end after this call, or never.
+  std::shared_ptr<std::promise<Status>> answer;
+  std::future<Status> outcome;
   bool has_written = false;
   const Status status = Poll(Within(kChangeTimeout), [&](const DatacenterMap& map) -> Status {
     const StatusOr<const Info*> info = map.Find(name);
@@ -82,7 +84,7 @@ Status NodeDatacenters::Change(std::string_view name, const Write& write) {
     if (!outcome.valid()) {
       keeper_.WithDatacenter([&](datacenter::Node& node) {
         has_written = true;
-        const auto answer = std::make_shared<std::promise<Status>>();
+        answer = std::make_shared<std::promise<Status>>();
         outcome = answer->get_future();
         write(*node.registry(), (*info)->id,
               [answer](Status written) { answer->set_value(std::move(written)); });
