@@ -16,6 +16,7 @@ bool NamesThisMachine(const std::string& host);
 // Returns true if a page of another origin has made the request.
 bool IsCrossOrigin(const HttpRequest& request);
 
+// The mapping is that of google/rpc/code.proto, but a refusal by the state is a conflict.
 unsigned HttpStatusOf(absl::StatusCode code);
 
 // Returns INVALID_ARGUMENT if a certificate or its key is missing. `prefix` is that of the options.
