@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "quern/cluster/internal/stored_grains.h"
+#include "quern/cluster/wake_event.h"
 #include "quern/cluster_node.h"
 #include "quern/quern.h"
 #include "quern/runtime/call_headers.h"
@@ -56,7 +57,8 @@ class ReplySweepTest : public ::testing::Test {
 
   static void ExpectTheReplyToGo(ClusterNode& node) {
     const Time deadline = SystemClock().Now() + 1min;
-    while (HasReply(node)) ASSERT_LT(SystemClock().Now(), deadline);
+    for (; HasReply(node); cluster::WakeEvent().Wait(20ms))
+      ASSERT_LT(SystemClock().Now(), deadline);
     EXPECT_EQ(node.Grain<TabApi>("a").Ask(int64_t{0}, 1min).value(), 7);
   }
 
