@@ -10,6 +10,7 @@
 #include <absl/strings/numbers.h>
 
 namespace quern::internal {
+
 std::string_view TrimSpace(std::string_view text) {
   constexpr std::string_view kSpace = " \t\r\n";
   text.remove_prefix(std::min(text.find_first_not_of(kSpace), text.size()));

@@ -304,7 +304,8 @@ class UnreachableTest(unittest.TestCase):
 def setUpModule():
     held = unittest.enterModuleContext(socket.socket())  # bound and not listening, so connections are refused
     held.bind(("127.0.0.1", 0))
-    UnreachableTest.node = node = Node(PROGRAM, ("cart", "stock"), {"QUERN_TRACE_SAMPLE": "100%", "QUERN_OTLP_ENDPOINT": f"127.0.0.1:{held.getsockname()[1]}"})
+    variables = {"QUERN_TRACE_SAMPLE": "100%", "QUERN_OTLP_ENDPOINT": f"127.0.0.1:{held.getsockname()[1]}"}
+    UnreachableTest.node = node = Node(PROGRAM, ("cart", "stock"), variables)
     unittest.addModuleCleanup(node.end)
     assert (node.greeting, node.say("odd")) == ("started", "OK"), node.greeting
 
