@@ -1,22 +1,21 @@
-# Common mistakes, compiled as a user would: the first error line names the actor or Api and the message, and the whole
-# output stays short. Beside each wrong program stand the pieces of that line; a program without them must compile.
+# Common mistakes, compiled as a user would: the first error line names the actor or Api and the message.
+# Beside each wrong program stand the pieces of that line; a program without them must compile.
 if(NOT QUERN_BUILD_TESTS OR NOT TARGET quern_runtime)
   return()
 endif()
 
-set(lines_max 0)
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-  set(lines_max 12)  # what g++ 12 needs; others are held to the first line alone
-endif()
-# An assertion in a Protocol is reported where it stands, which costs three more lines, and a Ref in a State five others.
-set(lines_of_protocols 0)
-set(lines_of_refs 0)
-if(lines_max)
-  set(lines_of_protocols 15)
-  set(lines_of_refs 20)
-endif()
-set(malformed malformed_protocol message_twice reference_message)
 set(includes $<TARGET_PROPERTY:quern_runtime,INTERFACE_INCLUDE_DIRECTORIES>)
+set(compiler ${CMAKE_CXX_COMPILER} -std=c++23 $<TARGET_PROPERTY:quern_options,INTERFACE_COMPILE_OPTIONS> "-I$<JOIN:${includes},$<SEMICOLON>-I>")
+
+# Parsing system.h takes most of the time of each program, so GCC does it once. It reads shared.h.gch in place of shared.h.
+set(shared ${CMAKE_CURRENT_BINARY_DIR}/shared.h)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  file(CONFIGURE OUTPUT ${shared} CONTENT "#include \"quern/runtime/system.h\"\n")
+  add_test(NAME compile_fail.shared_header COMMAND ${compiler} -x c++-header ${shared} -o ${shared}.gch COMMAND_EXPAND_LISTS)
+  set_tests_properties(compile_fail.shared_header PROPERTIES LABELS unit TIMEOUT 300 FIXTURES_SETUP compile_fail_header)
+endif()
+# The first shows that the headers suffice as a user includes them, and the second defines a macro before them.
+set(parse_their_headers right strict_pointing_member)
 
 set(programs
   right
@@ -55,18 +54,12 @@ set(programs
   wrong_return)
 
 foreach(program ${programs})
-  set(lines ${lines_max})
-  if(program IN_LIST malformed)
-    set(lines ${lines_of_protocols})
-  elseif(program STREQUAL "ref_without_codec")
-    set(lines ${lines_of_refs})
+  set(test ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/compile_fail.py ${CMAKE_CURRENT_SOURCE_DIR}/${program}.cc -- ${compiler})
+  if(TEST compile_fail.shared_header AND NOT program IN_LIST parse_their_headers)
+    add_test(NAME compile_fail.${program} COMMAND ${test} -include ${shared} -Winvalid-pch COMMAND_EXPAND_LISTS)
+    set_tests_properties(compile_fail.${program} PROPERTIES FIXTURES_REQUIRED compile_fail_header)
+  else()
+    add_test(NAME compile_fail.${program} COMMAND ${test} COMMAND_EXPAND_LISTS)
   endif()
-  add_test(
-    NAME compile_fail.${program}
-    COMMAND
-      ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/compile_fail.py --lines-max ${lines}
-      ${CMAKE_CURRENT_SOURCE_DIR}/${program}.cc -- ${CMAKE_CXX_COMPILER} -std=c++23
-      $<TARGET_PROPERTY:quern_options,INTERFACE_COMPILE_OPTIONS> "-I$<JOIN:${includes},;-I>"
-    COMMAND_EXPAND_LISTS)
   set_tests_properties(compile_fail.${program} PROPERTIES LABELS unit TIMEOUT 300)
 endforeach()

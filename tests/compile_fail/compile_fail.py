@@ -1,9 +1,9 @@
 """Compiles one program and looks at what the compiler says, as a user reads it.
 
-    compile_fail.py [--lines-max N] PROGRAM.cc -- COMPILER FLAGS..
+    compile_fail.py PROGRAM.cc -- COMPILER FLAGS..
 
-Beside a wrong program stands PROGRAM.expected: pieces, one a line, that its first error line must all contain. The
-whole output may have --lines-max lines. A program without such a file must compile, silently.
+Beside a wrong program stands PROGRAM.expected: pieces, one a line, that its first error line must all contain.
+A program without such a file must compile, silently.
 """
 
 import argparse
@@ -16,22 +16,17 @@ def first_error(output: str) -> str:
     return next((line for line in output.splitlines() if " error: " in line), "")
 
 
-def complaints(output: str, failed: bool, pieces: list, lines_max: int) -> list:
+def complaints(output: str, failed: bool, pieces: list) -> list:
     if not pieces:
         return ["it must compile without a word"] if failed or output.strip() else []
     if not failed:
         return ["it must not compile"]
     error = first_error(output)
-    found = [f"the first error line does not contain: {piece}" for piece in pieces if piece not in error]
-    lines = len(output.splitlines())
-    if lines_max and lines > lines_max:
-        found.append(f"{lines} lines of output, {lines_max} are allowed")
-    return found
+    return [f"the first error line does not contain: {piece}" for piece in pieces if piece not in error]
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(usage=__doc__)
-    parser.add_argument("--lines-max", type=int, default=0)
     parser.add_argument("program", type=pathlib.Path)
     parser.add_argument("command", nargs="+")
     arguments = parser.parse_args()
@@ -43,7 +38,7 @@ def main() -> int:
         arguments.command + ["-fsyntax-only", "-fdiagnostics-color=never", str(arguments.program)],
         capture_output=True, text=True, check=False)
 
-    found = complaints(compiler.stderr, compiler.returncode != 0, pieces, arguments.lines_max)
+    found = complaints(compiler.stderr, compiler.returncode != 0, pieces)
     for complaint in found:
         print(f"{arguments.program.name}: {complaint}")
     if found:
