@@ -269,15 +269,15 @@ class RecordsTest(BackupTest):
         shared = {"DATACENTER": "eu", "GLOBAL_CONTROL_PLANE": SERVERS.nats("second")}
         for store, plane in (SERVERS.etcd(), SERVERS.etcd()), (SERVERS.postgres(), SERVERS.nats()), (SERVERS.postgres(), "embedded"):
             self.setUp()
-            self.filled(store, CONTROL_PLANE=plane)
+            self.filled(store, CONTROL_PLANE=plane, LEASE=LEASE)
             self.variables |= {f"QUERN_{name}": value for name, value in shared.items()} | {"QUERN_CONTROL_PLANE": plane}
 
-            refused = self.bank(store, CONTROL_PLANE=plane, **shared)
+            refused = self.bank(store, CONTROL_PLANE=plane, LEASE=LEASE, **shared)
             refused.process.communicate(timeout=60)
             self.assertIn(f"quern migrate --cluster {self.name} --into-datacenter eu --from", refused.log.read_text())
             self.quern("migrate", "--into-datacenter", "eu", "--from", store)
 
-            with self.bank(store, CONTROL_PLANE=plane, **shared) as eu:
+            with self.bank(store, CONTROL_PLANE=plane, LEASE=LEASE, **shared) as eu:
                 self.assertEqual(eu.do("audit", 10), "10000")
 
 
