@@ -22,25 +22,22 @@ WRAPPED = ("--", "sh", "-c", 'sleep 1000 & exec "$0" dev playground', QUERN)
 
 
 class NetworkTest(DevTest):
-    def test_the_round_trip_applies_between_datacenters_only(self):
-        dev = self.dev("--dcs", "us-east,eu-west", "--rtt", "300ms", "--json").ready()
-        next_door = dev.key_on("us-east/node-2", "a")
-
-        for node, far in (("us-east/node-1", "bob"), ("eu-west/node-2", "alice")):
-            self.assertGreaterEqual(min(dev.answer(node, far)["ms"] for _ in range(5)), 300)
-        # A busy machine may delay any answer, so one fast answer is enough.
-        wait_for("one round trip and no more", lambda: dev.answer("us-east/node-1", "bob")["ms"] < 450)
-        wait_for("no delay inside a datacenter", lambda: dev.answer("us-east/node-1", next_door)["ms"] < 150)
-
-    def test_the_admin_port_needs_one_round_trip_to_another_datacenter(self):
-        admin = self.dev("--dcs", "a,b", "--nodes", "1", "--rtt", "160ms", "--json").ready().status()["nodes"][0]["admin"]
+    def test_the_round_trip_applies_once_and_between_datacenters_only(self):
+        # A start takes many round trips, so one cluster serves for calls and for the admin port. Two round trips exceed its 300 ms.
+        dev = self.dev("--dcs", "a,b", "--rtt", "160ms", "--json").ready()
 
         def round_trip():
-            with HTTP.open(admin + "/api/v1/overview", timeout=PATIENCE) as response:
+            with HTTP.open(dev.nodes["a/node-1"]["admin"] + "/api/v1/overview", timeout=PATIENCE) as response:
                 overview = json.load(response)
             return not overview["unanswered"] and overview["datacenters"][1]["round_trip_ms"]
 
         self.assertTrue(160 <= wait_for("an answer within the default 300 ms", round_trip) < 300)
+        next_door = dev.key_on("a/node-2", "a")
+        for node, far in (("a/node-1", "bob"), ("b/node-2", "alice")):
+            self.assertGreaterEqual(min(dev.answer(node, far)["ms"] for _ in range(5)), 160)
+        # A busy machine may delay any answer, so one fast answer is enough.
+        wait_for("one round trip and no more", lambda: dev.answer("a/node-1", "bob")["ms"] < 240)
+        wait_for("no delay inside a datacenter", lambda: dev.answer("a/node-1", next_door)["ms"] < 80)
 
     def test_loss_stalls_some_calls(self):
         dev = self.dev("--dcs", "a,b", "--nodes", "1", "--loss", "20%", "--json").ready()
