@@ -18,13 +18,13 @@ from dev_harness import HTTP, PATIENCE, QUERN, DevTest, wait_for
 SAMPLES = pathlib.Path(sys.argv.pop(1)).resolve()
 EXPECTED = pathlib.Path(__file__).parents[2] / "samples/datacenters/expected"
 US, EU = "us-east/node-1", "eu-west/node-1"
+DISTANT = ("--rtt", "20ms")  # only for cases in which homes move, since it slows the start
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("QUERN_")}
 
 
 class DatacenterTest(DevTest):
-    def start(self, *more, **options):
-        self.cluster = self.dev("--dcs", "us-east,eu-west", "--nodes", "1", "--rtt", "20ms", "--lease", "6s", "--json", *more,
-                                **options).ready()
+    def start(self, *more):
+        self.cluster = self.dev("--dcs", "us-east,eu-west", "--nodes", "1", "--lease", "6s", "--json", *more).ready()
         wait_for("both homes", lambda: len(self.holders()) == 2)
         return self.cluster
 
@@ -55,7 +55,7 @@ class DatacenterTest(DevTest):
 
 class OperationTest(DatacenterTest):
     def test_a_drain_moves_the_grains_and_the_traffic_until_it_is_undone(self):
-        dev = self.start()
+        dev = self.start(*DISTANT)
         key = dev.key_on(EU, "b")
 
         self.assertIn("eu-west is drained. us-east holds its home.\n", self.quern("drain", "DC", "EU-West", "--to", "us-east"))
@@ -86,7 +86,7 @@ class OperationTest(DatacenterTest):
         wait_for("the success of /ready", lambda: self.fetch(EU, "/ready")[0] == 200)
 
     def test_the_playground_fails_over_when_a_datacenter_is_killed(self):
-        dev = self.start()
+        dev = self.start(*DISTANT)
         key = dev.key_on(EU, "b")
 
         dev.run("kill", "eu-west")
@@ -98,7 +98,7 @@ class OperationTest(DatacenterTest):
         self.assertNotIn("quern.admin", self.quern("members", code=4))
 
     def test_a_dead_datacenter_with_manual_failover_waits_for_its_drain(self):
-        dev = self.start("--", "env", "QUERN_FAILOVER_AFTER=never", QUERN, "dev", "playground", "us-east", "eu-west")
+        dev = self.start(*DISTANT, "--", "env", "QUERN_FAILOVER_AFTER=never", QUERN, "dev", "playground", "us-east", "eu-west")
         key = dev.key_on(EU, "b")
         dev.run("kill", "eu-west")
 
@@ -247,7 +247,7 @@ class SamplesTest(DatacenterTest):
                 self.doCleanups()
 
     def test_the_global_account_fails_over_and_returns_without_a_loss(self):
-        dev = self.start("--", SAMPLES / "global_account")
+        dev = self.start(*DISTANT, "--", SAMPLES / "global_account")
 
         def receipts():
             return [(int(balance), place) for balance, place in re.findall(rf"{US}.*balance (\d+) from (\S+)\n", dev.err())]
