@@ -45,10 +45,10 @@ class NoNodeTest(CommandTest):
     def setUp(self):
         self.variables = {"QUERN_CLUSTER": unique_name()}
 
-    def each_command(self, *options, code, says):
+    def each_command(self, *options, code, says, names=COMMANDS):
         """Runs all commands at once, since some of them wait."""
         with concurrent.futures.ThreadPoolExecutor(len(COMMANDS)) as pool:
-            runs = {name: pool.submit(self.quern, name, *arguments, *options, code=code) for name, arguments in COMMANDS.items()}
+            runs = {name: pool.submit(self.quern, name, *COMMANDS[name], *options, code=code) for name in names}
         for name, done in runs.items():
             with self.subTest(name):
                 self.assertRegex(done.result().stderr, says)
@@ -154,6 +154,8 @@ class UnreachableTest(NoNodeTest):
 
 class BrokenNodeTest(NoNodeTest):
     def test_answers_that_are_not_those_of_a_node(self):
+        # All commands share the client that judges an answer, so each sees one answer per exit code. `check` has exit codes of its own.
+        codes = set()
         for answer, code, says in (
             (b"SSH-2.0-OpenSSH\r\n\r\n", 1, "does not speak HTTP"),
             (b"", 4, "closed the connection"),
@@ -167,7 +169,8 @@ class BrokenNodeTest(NoNodeTest):
             ((401, ""), 1, "--token-file"),
         ):
             with self.subTest(answer), FakeNode(lambda *_, answer=answer: answer) as node:
-                self.each_command("--admin", node.address, code=code, says=says)
+                self.each_command("--admin", node.address, code=code, says=says, names=("members", "ask", "check") if code in codes else COMMANDS)
+            codes.add(code)
 
     def test_a_list_that_does_not_advance_ends(self):
         with FakeNode(lambda *_: {"next": "same"}) as node:
