@@ -7,6 +7,7 @@ Everything lies under build/package. Exit code 0: all of it works, 1: something 
 """
 
 import argparse
+import functools
 import json
 import os
 import re
@@ -107,6 +108,7 @@ def check_installed(prefix: Path) -> None:
             raise Failed(f"{archive.name} has a symbol that may clash with another Boost: {symbol.group()}")
 
 
+@functools.cache  # no way changes the installed files
 def install(build: Path) -> None:
     shutil.rmtree(PREFIX, ignore_errors=True)
     run("cmake", "--install", build, "--prefix", PREFIX)
