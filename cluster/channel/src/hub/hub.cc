@@ -1,6 +1,5 @@
 #include "quern/channel/hub.h"
 
-#include "durable/store_backend.h"
 #include "hub/hub_state.h"
 
 namespace quern {
@@ -18,11 +17,7 @@ gossip::Gossip* Channels::gossip() const { return state_->gossip(); }
 const channel::WaitContext& Channels::wait_context() const { return state_->context(); }
 
 void Channels::SetDurableStore(std::shared_ptr<DurableStore> store) {
-  state_->SetDurableBackend(
-      store == nullptr
-          ? nullptr
-          : durable::MakeStoreBackend(std::move(store), wait_context(), state_->logger(),
-                                      state_->hooks().on_stalled, state_->hooks().has_quarantine));
+  state_->SetDurableStore(std::move(store));
 }
 
 StatusOr<channel::ReceiveHandle> Channels::OpenReceiver(std::string_view name,

@@ -27,7 +27,7 @@ auto OpenIn(ChannelCore& core, const ReceiveOptions& options, uint64_t id) {
 Status Serve(Wire& wire, const std::shared_ptr<SendEnd>& end) {
   return wire.AddOutlet(MakeOutlet(end));
 }
-Status Serve(DurableBackend& backend, const std::shared_ptr<SendEnd>& end) {
+Status Serve(durable::StoreBackend& backend, const std::shared_ptr<SendEnd>& end) {
   const std::shared_ptr<Outlet> outlet = MakeOutlet(end);
   outlet->SetReceivers(1, std::nullopt);
   return backend.AddOutlet(outlet);
@@ -100,7 +100,7 @@ StatusOr<Handle> HubState::OpenEnd(std::string_view name, const ValueType& type,
   StatusOr<ChannelTable::Entry> entry;
   decltype(OpenIn(*entry->core, options, 0)) end;
   std::shared_ptr<Wire> wire;
-  std::shared_ptr<DurableBackend> backend;
+  std::shared_ptr<durable::StoreBackend> backend;
   {
     const absl::MutexLock lock(&mutex_);
     if (stopped_) return Stopped();
@@ -246,7 +246,7 @@ void HubState::Detach() {
 
 void HubState::Stop() {
   Ends ends;
-  std::shared_ptr<DurableBackend> backend;
+  std::shared_ptr<durable::StoreBackend> backend;
   std::vector<ChannelTable::Entry> entries;
   {
     const absl::MutexLock lock(&mutex_);
@@ -304,7 +304,12 @@ gossip::Gossip* HubState::gossip() const {
   return wire_ != nullptr ? gossip_ : nullptr;
 }
 
-void HubState::SetDurableBackend(std::shared_ptr<DurableBackend> backend) {
+void HubState::SetDurableStore(std::shared_ptr<DurableStore> store) {
+  std::shared_ptr<durable::StoreBackend> backend;
+  if (store != nullptr) {
+    backend = std::make_shared<durable::StoreBackend>(std::move(store), context_, logger_,
+                                                      hooks_.on_stalled, hooks_.has_quarantine);
+  }
   {
     const absl::MutexLock lock(&mutex_);
     if (!stopped_) durable_.swap(backend);

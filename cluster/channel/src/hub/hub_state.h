@@ -15,8 +15,8 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "durable/store_backend.h"
 #include "hub/channel_table.h"
-#include "local/durable_backend.h"
 #include "quern/channel/hub.h"
 #include "wait/event_count.h"
 #include "wire/wire.h"
@@ -40,8 +40,7 @@ class HubState : public std::enable_shared_from_this<HubState> {
   gossip::Gossip* gossip() const;
   const WaitContext& context() const { return context_; }
   const HubHooks& hooks() const { return hooks_; }
-  Logger& logger() const { return logger_; }
-  void SetDurableBackend(std::shared_ptr<DurableBackend> backend);
+  void SetDurableStore(std::shared_ptr<DurableStore> store);
 
  private:
   struct Ends {
@@ -70,7 +69,7 @@ class HubState : public std::enable_shared_from_this<HubState> {
   bool attaching_ ABSL_GUARDED_BY(mutex_) = false;
   std::shared_ptr<Wire> wire_ ABSL_GUARDED_BY(mutex_);
   NodeName node_ ABSL_GUARDED_BY(mutex_);
-  std::shared_ptr<DurableBackend> durable_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<durable::StoreBackend> durable_ ABSL_GUARDED_BY(mutex_);
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
