@@ -275,7 +275,7 @@ void Broker::OnPacket(uint64_t attachment, const gossip::MemberId& from,
                       channel::v1::TopicPacket& packet, std::vector<PacketTo>* out) {
   const absl::MutexLock lock(&mutex_);
   if (attachment != attachment_) return;
-  if (packet.has_ack()) return routes_.OnAck(from, AckIn(packet), context_.Now());
+  if (packet.has_ack()) return routes_.OnAck(from, packet, context_.Now());
   out->push_back(inbound_.OnPacket(from, packet, [this](const Publication& publication) {
     mutex_.AssertHeld();
     return DeliverInbound(publication);

@@ -263,7 +263,7 @@ void DatacenterLinks::OnPacket(const std::string& datacenter, const std::string&
   const auto found = links_.find(datacenter);
   Link* const link = found == links_.end() ? nullptr : &found->second;
   if (packet.stream().has_ack()) {
-    const auto again = link != nullptr ? link->stream.OnAck(AckIn(packet.stream())) : std::nullopt;
+    const auto again = link != nullptr ? link->stream.OnAck(packet.stream()) : std::nullopt;
     if (!again.has_value()) return;
     resent_ += *again;
     link->heard_at = now;

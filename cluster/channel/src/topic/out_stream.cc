@@ -29,11 +29,6 @@ Entry EncodeEntry(const Publication& publication) {
   return std::make_shared<const std::string>(packet.SerializeAsString());
 }
 
-Ack AckIn(const channel::v1::TopicPacket& packet) {
-  const channel::v1::TopicAck& ack = packet.ack();
-  return {packet.stream(), packet.round(), ack.received(), ack.delivered(), ack.missing()};
-}
-
 void OutStream::Push(Entry entry) {
   PushNotices();
   Append(std::move(entry));
@@ -85,11 +80,13 @@ std::string OutStream::Probe(const std::string& node) const {
   return header.SerializeAsString();
 }
 
-std::optional<uint64_t> OutStream::OnAck(const Ack& ack) {
-  if (ack.stream != id_ || ack.delivered > ack.received || ack.received >= base_ + size()) {
+std::optional<uint64_t> OutStream::OnAck(const channel::v1::TopicPacket& packet) {
+  const channel::v1::TopicAck& ack = packet.ack();
+  if (packet.stream() != id_ || ack.delivered() > ack.received() ||
+      ack.received() >= base_ + size()) {
     return std::nullopt;
   }
-  for (; base_ <= ack.delivered; ++base_) {
+  for (; base_ <= ack.delivered(); ++base_) {
     const size_t cost = CostOf(entries_.front());
     entries_.pop_front();
     bytes_ -= cost;
@@ -98,9 +95,9 @@ std::optional<uint64_t> OutStream::OnAck(const Ack& ack) {
     sent_bytes_ -= cost;
   }
   // All packets behind a lost one are answered as missing. The round makes only the first count.
-  if (!ack.missing || ack.round != round_) return 0;
+  if (!ack.missing() || packet.round() != round_) return 0;
   ++round_;
-  const size_t arrived = std::max(ack.received + 1, base_) - base_;
+  const size_t arrived = std::max(ack.received() + 1, base_) - base_;
   uint64_t again = 0;
   for (; sent_ > arrived; ++again) sent_bytes_ -= CostOf(entries_[--sent_]);
   return again;

@@ -30,17 +30,6 @@ namespace quern::topic {
 using Entry = std::shared_ptr<const std::string>;
 Entry EncodeEntry(const Publication& publication);
 
-// The fields of an acknowledging TopicPacket.
-struct Ack {
-  uint64_t stream = 0;
-  uint64_t round = 0;
-  uint64_t received = 0;
-  uint64_t delivered = 0;
-  bool missing = false;
-};
-
-Ack AckIn(const channel::v1::TopicPacket& packet);
-
 class OutStream {
  public:
   explicit OutStream(uint64_t id) : id_(id) {}
@@ -60,7 +49,7 @@ class OutStream {
   std::string Probe(const std::string& node) const;
 
   // Returns how many entries have to be sent again, or nothing if the ack is not for this stream.
-  std::optional<uint64_t> OnAck(const Ack& ack);
+  std::optional<uint64_t> OnAck(const channel::v1::TopicPacket& packet);
 
  private:
   void PushNotices();

@@ -39,7 +39,7 @@ class OwnStream {
  private:
   void OnAck(const PacketTo& ack) {
     channel::v1::TopicPacket packet;
-    if (packet.ParseFromString(ack.bytes)) out_.OnAck(AckIn(packet));
+    if (packet.ParseFromString(ack.bytes)) out_.OnAck(packet);
   }
 
   OutStream out_{1};

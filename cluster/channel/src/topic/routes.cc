@@ -156,11 +156,11 @@ void Routes::AddInterests(InterestSum* sum) const {
   }
 }
 
-void Routes::OnAck(const gossip::MemberId& from, const Ack& ack, Time now) {
+void Routes::OnAck(const gossip::MemberId& from, const channel::v1::TopicPacket& packet, Time now) {
   const auto found = busy_.find(from);
   if (found == busy_.end()) return;
   Route& route = *found->second;
-  const std::optional<uint64_t> again = route.stream.OnAck(ack);
+  const std::optional<uint64_t> again = route.stream.OnAck(packet);
   if (!again.has_value()) return;
   resent_ += *again;
   route.silent = false;

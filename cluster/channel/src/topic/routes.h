@@ -77,7 +77,7 @@ class Routes {
   void AddInterests(InterestSum* sum) const;
   uint64_t version() const { return version_; }
 
-  void OnAck(const gossip::MemberId& from, const Ack& ack, Time now);
+  void OnAck(const gossip::MemberId& from, const channel::v1::TopicPacket& packet, Time now);
 
   // Appends the packets that may be sent now. `node` is the own name.
   void Pump(const std::string& node, size_t packet_bytes, Time now, std::vector<PacketTo>* out);

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "quern/channel/select.h"
+#include "quern/channel/v1/topic.pb.h"
 #include "quern/gossip/internal/extension.h"
 #include "sim_topics.h"
 #include "topic/interests.h"
@@ -303,7 +304,11 @@ TEST_F(TopicsTest, ThePacketsNeverChangeAndDamagedOnesDoNoHarm) {
   EXPECT_EQ((Interest{"a.*", "string"}.Encode()), "6:stringa.*");
   for (const char* bad : {"", ":", "9:a", "1:a", "0:a..b", "x:a"})
     EXPECT_FALSE(Interest::Decode(bad));
-  EXPECT_FALSE(stream.OnAck({.stream = 0x0102, .received = 2, .delivered = 2}));
+  channel::v1::TopicPacket ack;
+  ack.set_stream(0x0102);
+  ack.mutable_ack()->set_received(2);
+  ack.mutable_ack()->set_delivered(2);
+  EXPECT_FALSE(stream.OnAck(ack));
   FormHubs(2);
   const auto all = hub(1).Subscribe<Text>(">").value();
   const auto numbers = hub(1).Subscribe<int>("n").value();
