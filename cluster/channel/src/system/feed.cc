@@ -7,13 +7,13 @@
 #include <atomic>
 #include <chrono>
 #include <memory>
-#include <vector>
 
 #include <absl/strings/str_cat.h>
 
 #include "local/channel_core.h"
 #include "local/loss_log.h"
 #include "local/passing_errors.h"
+#include "local/value_ring.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/limits.h"
 #include "quern/runtime/death_watch.h"
@@ -61,10 +61,8 @@ class Retries {
 
 // Replaces a value by the one in `bytes`. Returns false if they do not parse.
 bool DecodeOver(const ValueType& type, std::string_view bytes, void* value) {
-  size_t room = type.size + type.alignment;
-  std::vector<std::byte> memory(room);
-  void* decoded = memory.data();
-  std::align(type.alignment, type.size, decoded, room);
+  const ValueMemory memory(type, 1);
+  void* const decoded = memory.get();
   if (!type.decode(bytes, decoded).ok()) return false;
   type.destroy(value);
   type.move(value, decoded);
