@@ -21,7 +21,11 @@ TEST_P(JournalTest, ReadsAreInOrderWithInclusiveBoundsAndACount) {
   EXPECT_THAT(Ask("unknown", List{}), IsOkAndHolds(""));
 }
 
-TEST_P(JournalTest, AnEventThatCannotBeEncodedOrAppliedStoresNoneOfItsSave) {
+// Such an event never reaches the store.
+using WrongEventTest = StoreTest;
+INSTANTIATE_TEST_SUITE_P(Stores, WrongEventTest, ::testing::Values("Memory"), NameOfStore);
+
+TEST_P(WrongEventTest, AnEventThatCannotBeEncodedOrAppliedStoresNoneOfItsSave) {
   PayAll("a", {1});
 
   EXPECT_THAT(Ask("a", Note{std::string(kEventBytesMax, 'x')}), StatusIs(Code::kInvalidArgument));

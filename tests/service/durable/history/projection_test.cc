@@ -47,7 +47,10 @@ TEST_P(ProjectionTest, AFailingEventIsRetriedUntilItIsSkippedAndTheLagIsAMetric)
   EXPECT_EQ(TapeOf(tape), "a1a2");
 }
 
-TEST_P(ProjectionTest, AnExceptionOfTheReceiverHoldsUpNoEarlierEvent) {
+using ThrowingReceiverTest = StoreTest;
+INSTANTIATE_TEST_SUITE_P(Stores, ThrowingReceiverTest, ::testing::Values("Memory"), NameOfStore);
+
+TEST_P(ThrowingReceiverTest, AnExceptionOfTheReceiverHoldsUpNoEarlierEvent) {
   const Projection tape = ToTape();
   PayAll("a", {1, 2, 999, 3});
 
