@@ -125,8 +125,7 @@ StatusOr<std::optional<RowWrite>> RecordImage::TakeRows() {
   if (inline_bytes > kStoredMapsInRecordBytesMax) {
     return absl::InvalidArgumentError(absl::StrCat(
         "its maps take ", inline_bytes, " bytes, and a store without rows holds at most ",
-        kStoredMapsInRecordBytesMax,
-        ": use SQLite or PostgreSQL, and make the upgrade of an older database final"));
+        kStoredMapsInRecordBytesMax, ": use SQLite or PostgreSQL"));
   }
   return has_rows ? std::optional(std::move(write)) : std::nullopt;
 }
