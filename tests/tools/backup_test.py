@@ -320,9 +320,13 @@ class PartsTest(BackupTest):
         with self.datacenter("west", plane) as bank:
             self.assertEqual(bank.do("cart", 1), "6 6")
             self.refused("nodes run on", *restore)
+            with self.datacenter("east", plane) as other:
+                self.assertEqual(other.do("cart", 0), "6 6")
 
         self.refused("mirrored-cart/c is mirrored", *restore)
-        self.quern(*restore, "--datacenter-store", f"west={SERVERS.nats()}")
+        east, west = (("--datacenter-store", f"{name}={SERVERS.nats()}") for name in ("east", "west"))
+        self.refused("it is missing for west", *restore, *east)
+        self.quern(*restore, *east, *west)
 
         with self.datacenter("west", plane) as bank:
             self.assertEqual(bank.do("cart", 0), "5 5")

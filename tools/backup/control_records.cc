@@ -86,6 +86,11 @@ Status ReadControlRecords(PlaneStore& plane, const RecordVisitor& visit) {
   return absl::OkStatus();
 }
 
+bool IsOfDrainedDatacenter(const StoredState& part) {
+  DatacenterRecord record;
+  return record.ParseFromString(part.snapshot.data) && record.drained();
+}
+
 Status WriteControlRecord(PlaneStore& plane, const StoredState& part) {
   if (part.id.kind == kDatacenterPart) return WriteDatacenter(plane, part);
   const std::string key = cluster::EscapeKeyToken(plane.owner().cluster) + "." + part.id.key;

@@ -11,6 +11,9 @@ namespace quern::tools {
 // Calls `visit` with a part for each, and reports the records that the table does not know.
 Status ReadControlRecords(PlaneStore& plane, const RecordVisitor& visit);
 
+// Returns true if the datacenter of this kDatacenterPart is drained.
+bool IsOfDrainedDatacenter(const StoredState& part);
+
 // Writes such a part. A datacenter that has a record keeps the drain and the labels that the part lacks.
 Status WriteControlRecord(PlaneStore& plane, const StoredState& part);
 

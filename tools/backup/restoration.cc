@@ -1,10 +1,13 @@
 // RestoreBackup() of transfer.h.
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 
 #include <absl/strings/str_cat.h>
+#include <absl/strings/str_join.h>
 
 #include "quern/datacenter/global_state_catalog.h"
 #include "quern/runtime/internal/history_archive.h"
@@ -263,18 +266,38 @@ class Restoration {
       if (!replace && !present->empty()) return occupied(*plane_, *present);
     }
     if (replace && !global_) return absl::OkStatus();
-    return to_.states().ForEach([&](const StoredState& state) {
+    std::optional<GrainId> mirrored;
+    const Status read = to_.states().ForEach([&](const StoredState& state) {
       if (!IsState(state)) return absl::OkStatus();
       const HomeRecord record = HomeRecord::Decode(true, state.snapshot);
       if (!replace && record.content == HomeRecord::Content::kState) {
         return occupied(to_.states(), "states, such as that of " + state.id.ToString());
       }
-      if (!global_ || !record.version.has_value() || !datacenters_.empty()) return absl::OkStatus();
-      return absl::FailedPreconditionError(
-          state.id.ToString() +
-          " is mirrored, and would continue with its working copy: give --datacenter-store "
-          "NAME=STORE for each datacenter");
+      if (global_ && !mirrored && record.version.has_value()) mirrored = state.id;
+      return absl::OkStatus();
     });
+    return read.ok() && mirrored ? CheckHasEachDatacenter(*mirrored) : read;
+  }
+
+  // Any datacenter but a drained one may hold the working copy. Without a control plane, the file names them.
+  Status CheckHasEachDatacenter(const GrainId& mirrored) const {
+    std::vector<std::string> missing;
+    const auto check = [&](const StoredState& part) {
+      const auto name = [](const ClusterData& data) { return data.access.owner.datacenter; };
+      if (part.id.kind == kDatacenterPart && !IsOfDrainedDatacenter(part) &&
+          !std::ranges::contains(options_.datacenters, part.id.key, name)) {
+        missing.push_back(part.id.key);
+      }
+      return absl::OkStatus();
+    };
+    Status read =
+        to_.plane() != nullptr ? ReadControlRecords(*to_.plane(), check) : file_.Read(check);
+    if (!read.ok() || (missing.empty() && !datacenters_.empty())) return read;
+    return absl::FailedPreconditionError(absl::StrCat(
+        mirrored.ToString(),
+        " is mirrored, and would continue with its working copy: give --datacenter-store "
+        "NAME=STORE for each datacenter",
+        missing.empty() ? "" : "; it is missing for ", absl::StrJoin(missing, ", ")));
   }
 
   const BackupFile& file_;
