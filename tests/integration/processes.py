@@ -16,6 +16,7 @@ import time
 
 END_PATIENCE = 10.0
 LINES_SHOWN = 15
+_reservations = contextlib.ExitStack()
 
 
 class Failure(Exception):
@@ -36,15 +37,17 @@ def find_nats_server() -> str | None:
 
 
 def free_port() -> int:
-    """Returns a free port below the range of outgoing connections."""
+    """Returns a free port whose successor is free, too.
+
+    Both lie below the range from which the kernel assigns ports. An abstract socket keeps other tests from choosing them until this process ends.
+    """
     while True:
-        port = random.randint(20000, 30000)
-        with socket.socket() as attempt:
-            try:
-                attempt.bind(("127.0.0.1", port))
-                return port
-            except OSError:
-                continue
+        port = random.randrange(20000, 30000, 2)
+        with contextlib.suppress(OSError), socket.socket() as first, socket.socket() as second:
+            _reservations.enter_context(socket.socket(socket.AF_UNIX)).bind(f"\0quern-test-port-{port}")
+            first.bind(("127.0.0.1", port))
+            second.bind(("127.0.0.1", port + 1))
+            return port
 
 
 class Process:

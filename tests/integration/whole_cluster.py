@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import pathlib
 import re
-import socket
 import subprocess
 import time
 
@@ -30,17 +29,7 @@ def need_current_server(stage: Stage) -> None:
 
 def free_port_pairs(count: int) -> list[int]:
     """Returns free ports whose successors are free, too."""
-    ports: set[int] = set()
-    while len(ports) < count:
-        port = free_port() // 2 * 2
-        with socket.socket() as first, socket.socket() as second:
-            try:
-                first.bind(("127.0.0.1", port))
-                second.bind(("127.0.0.1", port + 1))
-                ports.add(port)
-            except OSError:
-                continue
-    return list(ports)
+    return [free_port() for _ in range(count)]
 
 
 class WholeCluster:

@@ -12,23 +12,21 @@ import signal
 import socket
 import sqlite3
 import subprocess
+import sys
 import tarfile
 import tempfile
 import unittest
 
 from harness import ENVIRONMENT, NODE_PROGRAM, PATIENCE, SANITIZED, CommandTest, unique_name, until
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
+from processes import free_port
+
 OLD_EXPORT = pathlib.Path(__file__).parents[1] / "compat/ffa97f91/data/states.export"
 PASSWORD = "s3cr3t-w0rd"
 NOBODY = 65534
 ACCOUNTS = 600  # with wide notes, several pages of each store
 BACKUPS = 2 if SANITIZED else 20
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 def listens(port):

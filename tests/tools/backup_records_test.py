@@ -18,10 +18,6 @@ def setUpModule() -> None:
     unittest.addModuleCleanup(SERVERS.close)
 
 
-def free_port_pair() -> int:
-    return until("two free ports", lambda: not listens((port := free_port()) + 1) and port)
-
-
 class RecordsTest(BackupTest):
     def setUp(self) -> None:
         super().setUp()
@@ -113,7 +109,7 @@ class RecordsTest(BackupTest):
         version = subprocess.check_output([os.environ.get("QUERN_NATS_SERVER", "nats-server"), "-v"], text=True)
         if [int(number) for number in re.findall(r"\d+", version)[:2]] < [2, 12]:
             self.skipTest("members:// needs nats-server 2.12")
-        plane = "members://" + ",".join(f"{node}=127.0.0.1:{free_port_pair()}" for node in "abc")
+        plane = "members://" + ",".join(f"{node}=127.0.0.1:{free_port()}" for node in "abc")
         self.quern("keys", self.data("keys"))
         shared = {"KEY_FILE": self.data("keys"), "NATS_SERVER": os.environ.get("QUERN_NATS_SERVER", "nats-server")}
         self.variables |= {f"QUERN_{name}": value for name, value in shared.items()} | {"QUERN_CONTROL_PLANE": plane}
