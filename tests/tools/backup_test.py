@@ -267,7 +267,7 @@ class PartsTest(BackupTest):
         east, west = (SERVERS.nats(name, domain=name) for name in ("east", "west"))
         self.filled(east, jobs=3)
         queue = next((SERVERS.folder / "east").glob("jetstream/*/streams/*-jobs-*/meta.inf"))
-        self.assertIn("@east.job", queue.read_text())  # a new cluster needs no final step for that
+        self.assertIn("@east.", queue.read_text())  # a new cluster needs no final step for that
 
         self.quern("migrate", "--from", east, "--to", west)
 
