@@ -22,7 +22,8 @@ target_include_directories(quern_channel_test PRIVATE ${PROJECT_SOURCE_DIR}/clus
 # Channels on sockets, with processes that are killed; and the conformance suite of durable stores, also on a real nats-server.
 quern_cc_test(
   NAME quern_channel_servers_test
-  SRCS durable/jetstream_settings_test.cc durable/jetstream_test.cc durable/store_conformance_test.cc wire/sockets_test.cc
+  SRCS durable/jetstream_domains_test.cc
+       durable/jetstream_settings_test.cc durable/jetstream_test.cc durable/store_conformance_test.cc wire/sockets_test.cc
        ../../examples/stream_channel_test.cc
   DEPS quern::channel_nats quern::runtime_testing
   LABELS integration)
