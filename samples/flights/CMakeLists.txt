@@ -32,7 +32,7 @@ quern_cc_library(
 # The program: the actors, the node and the launcher.
 quern_sample_program(
   NAME flights
-  SRCS demo.cc dev_cluster.cc interrupt.cc main.cc process.cc serve.cc
+  SRCS demo.cc dev_cluster.cc main.cc process.cc serve.cc
   DEPS quern::flights_core quern::node quern::datacenter quern::control_plane_nats absl::cleanup absl::synchronization)
 target_include_directories(quern_sample_flights SYSTEM PRIVATE ${FLIGHTS_CLI11_INCLUDE_DIR})
 target_compile_definitions(quern_sample_flights PRIVATE FLIGHTS_DATA_DIR="${CMAKE_CURRENT_SOURCE_DIR}/data")
