@@ -4,7 +4,7 @@ if(NOT TARGET quern_node OR NOT TARGET quern_control_plane_nats)
   return()
 endif()
 
-pkg_check_modules(FLIGHTS_ARCHIVE IMPORTED_TARGET GLOBAL libarchive)
+pkg_check_modules(FLIGHTS_ARCHIVE IMPORTED_TARGET GLOBAL libarchive zlib)
 find_path(FLIGHTS_CSV_INCLUDE_DIR csv.h)  # libcsv has no file for pkg-config
 find_library(FLIGHTS_CSV_LIBRARY csv)
 find_path(FLIGHTS_CLI11_INCLUDE_DIR CLI/CLI.hpp)

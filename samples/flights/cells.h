@@ -90,11 +90,11 @@ inline std::optional<int32_t> HourOfNumber(std::string text) {
     return std::nullopt;
   }
   const bool is_whole = !text.contains('.');
-  if (is_whole && text.size() == 4 && number < 2400 && text[2] < '6') {
-    return static_cast<int32_t>(number) / 100;  // HHMM
+  if (is_whole && (text.size() == 3 || text.size() == 4) && number < 2400 && text.end()[-2] < '6') {
+    return static_cast<int32_t>(number) / 100;  // HHMM, from which a spreadsheet drops the zero
   }
-  if (is_whole && text.size() >= 9 && number < 1.9e9) {  // a larger one may be YYYYMMDDHH
-    return static_cast<int32_t>(std::llround(number) / 3600 % 24);  // seconds since 1970
+  if (is_whole && text.size() >= 9 && text[0] != '0' && number < 1.9e9) {  // others may be dates
+    return static_cast<int32_t>(std::llround(number) / 3600 % 24);         // seconds since 1970
   }
   if (text.find('.') == 5) {
     return static_cast<int32_t>(std::llround(number * 86400) / 3600 % 24);  // a spreadsheet's days

@@ -9,7 +9,6 @@
 #include <filesystem>
 #include <format>
 #include <fstream>
-#include <optional>
 
 #include "flights/cells.h"
 #include "flights/table.h"

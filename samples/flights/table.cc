@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <filesystem>
 #include <format>
-#include <fstream>
-#include <optional>
 #include <span>
 #include <utility>
 
@@ -48,17 +46,17 @@ TextFile::TextFile(std::string path)
     : path_(std::move(path)), archive_(archive_read_new(), archive_read_free) {
   // A pipe will not do, because the verifier and the nodes read the files again.
   std::error_code error;
-  if (!std::filesystem::is_regular_file(path_, error) || !std::ifstream(path_)) {
+  if (std::filesystem::is_regular_file(path_, error)) file_.reset(gzopen(path_.c_str(), "rbe"));
+  if (file_ == nullptr) {
     status_ = absl::NotFoundError("cannot open " + path_ +
                                   "; give the path of a readable file with --data or --airports");
     return;
   }
-  archive_read_support_filter_gzip(archive_.get());
   archive_read_support_filter_zstd(archive_.get());
   archive_read_support_format_raw(archive_.get());  // the whole file is one entry
   archive_read_support_format_empty(archive_.get());
   archive_entry* entry = nullptr;
-  int result = archive_read_open_filename(archive_.get(), path_.c_str(), kLineBytesMax);
+  int result = archive_read_open(archive_.get(), this, nullptr, ReadThroughZlib, nullptr);
   if (result == ARCHIVE_OK) result = archive_read_next_header(archive_.get(), &entry);
   at_end_ = result == ARCHIVE_EOF;
   if (result < ARCHIVE_OK) FailInArchive();
@@ -83,8 +81,20 @@ std::optional<std::string_view> TextFile::Next() {
   }
   const quern::StatusOr<std::string_view> text = quern::Utf8Text(bytes, line_);
   if (text.ok()) return *text;
-  status_ = absl::InvalidArgumentError(path_ + ": " + std::string(text.status().message()));
+  status_ = absl::InvalidArgumentError(std::format("{}: {}; if it is a zip archive, unpack it",
+                                                   path_, std::string(text.status().message())));
   return std::nullopt;
+}
+
+// libarchive ignores the checksum of gzip. zlib checks it, and passes other files on unchanged.
+la_ssize_t TextFile::ReadThroughZlib(archive* /*reader*/, void* self, const void** bytes) {
+  auto& text = *static_cast<TextFile*>(self);
+  const auto size = static_cast<unsigned>(text.block_.size());
+  const int count = gzread(text.file_.get(), text.block_.data(), size);
+  *bytes = text.block_.data();
+  int error = Z_OK;
+  gzerror(text.file_.get(), &error);
+  return error == Z_OK ? count : -1;
 }
 
 void TextFile::ReadMore() {
@@ -100,10 +110,8 @@ void TextFile::ReadMore() {
 }
 
 void TextFile::FailInArchive() {
-  const char* const why = archive_error_string(archive_.get());
-  status_ = absl::DataLossError(std::format(
-      "cannot decompress {}: {}; check it with `zstd -t` or `gzip -t`, and fetch it again", path_,
-      why != nullptr ? why : "it is damaged"));
+  status_ = absl::DataLossError("cannot decompress " + path_ +
+                                ": it is damaged or incomplete; fetch it again");
 }
 
 Table::Table(const std::string& path, const std::vector<Column>& columns) : file_(path) {

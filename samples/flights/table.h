@@ -1,10 +1,11 @@
-// Reads the lines and the rows of a CSV file. libarchive decompresses it, and libcsv splits it.
+// Reads the lines and the rows of a CSV file. zlib and libarchive decompress it, and libcsv splits it.
 
 #ifndef QUERN_SAMPLES_FLIGHTS_TABLE_H_
 #define QUERN_SAMPLES_FLIGHTS_TABLE_H_
 
 #include <archive.h>
 #include <csv.h>
+#include <zlib.h>
 
 #include <cstddef>
 #include <memory>
@@ -33,10 +34,13 @@ class TextFile {
   size_t line() const { return line_; }  // the number of the last line, from 1
 
  private:
+  static la_ssize_t ReadThroughZlib(archive* reader, void* self, const void** bytes);
   void ReadMore();
   void FailInArchive();
 
   const std::string path_;
+  std::unique_ptr<gzFile_s, int (*)(gzFile)> file_{nullptr, gzclose};
+  std::string block_ = std::string(64 << 10, 0);  // the last bytes from file_
   const std::unique_ptr<archive, int (*)(archive*)> archive_;
   quern::Status status_;
   std::string buffer_;

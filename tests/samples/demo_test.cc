@@ -236,7 +236,7 @@ TEST(DemoTest, InvalidInputIsReportedInOneLineWithTheSolution) {
       {{"demo", "--nodes", "9"}, kExitUsage, "--nodes"},
       {{"demo", "--data", "no/such/file"}, kExitFailure, "--data"},
       {{"demo", "--airports", "no/such/file"}, kExitFailure, "--airports"},
-      {{"demo", "--data", truncated.path()}, kExitFailure, "zstd -t"},
+      {{"demo", "--data", truncated.path()}, kExitFailure, "damaged or incomplete"},
       {{"demo", "--data", unknown.path()}, kExitFailure, "unknown airport \"XQZ\""},
       {{"demo", "--data", malformed.path(), "--strict"}, kExitFailure, ":2: 1 field instead of 5"},
   };

@@ -201,6 +201,8 @@ TEST(ImportTest, AnUnreadableFileIsRefusedInOneLineWithTheCause) {
       {kHeader + "07:01,1,\"1,LAS,PHL\n07:01,1,\"1\",LAS,PHL\n", ":2: a quote is not closed"},
       {kHeader + std::string(100'000, 'x'), ":2: the line is longer than"},
       {gzip.substr(0, 40), "cannot decompress"},
+      {std::string(gzip).replace(gzip.size() - 8, 4, "crc?"), "cannot decompress"},
+      {std::string("PK\3\4\x14\0", 6), "a zip archive, unpack it"},
   };
   for (const auto& [bytes, says] : cases) {
     const TempFile file("flights.csv", bytes);
@@ -242,8 +244,9 @@ TEST(CellsTest, ReadsTimesThatHaveNoDateOrAreOneNumber) {
   for (const char* text : {"1405", "14:05", "2:05 PM", "36892.586806", "36892,583333"}) {
     EXPECT_EQ(hours.Read(text), 14) << text;
   }
-  for (const char* text : {"", "36892", "20010101", "2001010114", "1.1.2001", "25:00", "1465",
-                           "2001-02-30T14:05Z", "INFINITE-FUTURE"}) {
+  EXPECT_EQ(hours.Read("858"), 8);
+  for (const char* text : {"", "8", "865", "0101010858", "36892", "20010101", "2001010114",
+                           "1.1.2001", "25:00", "1465", "2001-02-30T14:05Z", "INFINITE-FUTURE"}) {
     EXPECT_EQ(hours.Read(text), std::nullopt) << text;
   }
 }

@@ -208,7 +208,7 @@ EXCEPTIONS = (
     Exception_("clock", "runtime/src/base/clock.cc", "the production Clock"),
     Exception_("clock", "service/node/src/stop/signal_stop.cc", "a signal handler may call only async-signal-safe functions"),
     Exception_("clock", "runtime/src/system/signals.cc", "a signal handler may call only async-signal-safe functions"),
-    Exception_("clock", "samples/flights/interrupt.cc", "a signal handler may call only async-signal-safe functions"),
+    Exception_("clock", "samples/flights/process.cc", "a signal handler may call only async-signal-safe functions"),
     Exception_("clock", "tests/integration/client.cc", "a script compares the time with its own, for two versions of Quern"),
     Exception_("random", "runtime/src/base/random.cc", "the production Random"),
     Exception_("thread", "runtime/src/scheduler/", "the workers"),
