@@ -16,6 +16,11 @@ run_ctest_for_races() {
   fail "tests of tsan" "ThreadSanitizer has left reports in $reports" "less $first"
 }
 
+# run_in_shards PROGRAM: one process per core, each with a share of the tests
+run_in_shards() {
+  seq 0 $((jobs - 1)) | xargs -P "$jobs" -I '{}' env "GTEST_TOTAL_SHARDS=$jobs" 'GTEST_SHARD_INDEX={}' "$1" --gtest_brief=1
+}
+
 cmd_sanitize() {
   [[ $preset == tsan ]] || preset=asan
   install_packages test
@@ -36,6 +41,6 @@ cmd_sanitize() {
   for target in "$@"; do
     program=$(find "build/$preset/tests" -name "$target" -type f -perm -u+x | head -n 1)
     [[ -n $program ]] || fail "sanitize $target" "it is no test program" "ls build/$preset/tests/*"
-    step "$target under sanitizers" "build/logs/$target.log" quiet "$program" "$program" --gtest_brief=1
+    step "$target under sanitizers" "build/logs/$target.log" quiet "$program" run_in_shards "$program"
   done
 }
