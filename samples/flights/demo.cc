@@ -244,9 +244,10 @@ quern::Status Demo::Count() {
 
 quern::Status Demo::KillNode() {
   ChooseVictim(options_.kill);
-  // The readers continue first, so that batches are under way when the node dies.
-  events_max_ = UINT64_MAX;
+  // The readers continue first, so that batches are under way, but keep an eighth for afterwards.
+  events_max_ = input_.flights * 7 / 8 + 1;
   if (quern::Status advanced = AdvanceReaders(); !advanced.ok()) return advanced;
+  events_max_ = UINT64_MAX;
   if (result_.victim.empty()) {
     Say("nothing to kill: every node holds a reader (--nodes 2 or more)\n");
     return absl::OkStatus();
