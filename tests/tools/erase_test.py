@@ -118,7 +118,7 @@ class EraseTest(BackupTest):
             self.assertTrue(west_has_a_copy())
             self.quern("backup", older, "--from", SERVERS.nats(), "--datacenter", "west", "--allow-inconsistent")
 
-            self.quern("erase", "mirrored-cart/c", *east)
+            until("the erasure", lambda: run("erase", "mirrored-cart/c", *east).returncode == 0)  # an error asks for a repetition
 
             self.assertFalse(west_has_a_copy())
             self.assertEqual(first.do("cart", 1), "6 1")
