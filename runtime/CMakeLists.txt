@@ -53,6 +53,10 @@ quern_cc_library(
     include/quern/runtime/internal/schema.h
     include/quern/runtime/internal/state_row.h
     include/quern/runtime/internal/unknown_fields.h
+    include/quern/runtime/internal/flat_table.h
+    include/quern/runtime/internal/grain_key.h
+    include/quern/runtime/internal/prefetch.h
+    include/quern/runtime/internal/short_lock.h
     include/quern/runtime/internal/short_text.h
     include/quern/runtime/internal/utf8.h
     include/quern/runtime/internal/schema_compounds.h

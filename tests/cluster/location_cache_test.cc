@@ -1,5 +1,6 @@
 #include "quern/cluster/location_cache.h"
 
+#include <array>
 #include <string>
 
 #include <gtest/gtest.h>
@@ -23,6 +24,23 @@ TEST(LocationCacheTest, FindReturnsTheLocationThatWasPut) {
   cache.Put(id, At(1, 5));
 
   EXPECT_EQ(cache.Find(id), At(1, 5));
+}
+
+TEST(LocationCacheTest, GrainsWithOneHashKeepTheirOwnLocations) {
+  LocationCache cache(1000);
+  const std::array<GrainId, 3> ids = {{{"cart", "alice"}, {"cart", "bob"}, {"user", "alice"}}};
+  const auto key = [&](size_t grain) { return LocationCache::Key(ids[grain], /*known_hash=*/42); };
+
+  cache.Put(key(0), At(1, 5));
+  EXPECT_EQ(cache.Find(key(1)), std::nullopt);
+  EXPECT_EQ(cache.Find(key(2)), std::nullopt);
+  cache.Put(key(1), At(2, 6));
+  cache.Put(key(2), At(3, 7));
+  cache.Erase(key(0), At(1, 9).epoch);
+
+  EXPECT_EQ(cache.Find(key(0)), std::nullopt);
+  EXPECT_EQ(cache.Find(key(1)), At(2, 6));
+  EXPECT_EQ(cache.Find(key(2)), At(3, 7));
 }
 
 TEST(LocationCacheTest, ALargeCacheForgetsTheLocationsThatAreNotUsed) {

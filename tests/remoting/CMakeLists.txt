@@ -4,9 +4,9 @@ include_directories(${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests ${PROJECT_
 quern_cc_test(
   NAME quern_remoting_test
   SRCS address_test.cc ask_cancel_test.cc buffer_pool_test.cc chaos_test.cc chunk_test.cc connection_test.cc corpus_test.cc
-       frame_compression_test.cc frame_test.cc grain_wire_test.cc handshake_test.cc headers_on_the_wire_test.cc id_table_test.cc
+       frame_compression_test.cc frame_test.cc grain_wire_test.cc handshake_test.cc headers_on_the_wire_test.cc
        lane_watch_test.cc message_queue_test.cc network_fence_test.cc network_session_test.cc network_test.cc older_peer_test.cc
-       outbox_test.cc peers_test.cc pending_requests_test.cc protocol_page_test.cc request_table_test.cc send_pacer_test.cc
+       outbox_test.cc peers_test.cc pending_requests_test.cc protocol_page_test.cc read_ahead_test.cc request_table_test.cc send_pacer_test.cc
        short_text_test.cc spin_policy_test.cc tell_run_test.cc wire_test.cc ../../remoting/fuzz/chunk_fuzz.cc
        ../../remoting/fuzz/compression_fuzz.cc ../../remoting/fuzz/connection_fuzz.cc
   DEPS quern::remoting quern::remoting_testing quern::wire_proto quern::support_tls OpenSSL::SSL absl::flat_hash_map Boost::headers

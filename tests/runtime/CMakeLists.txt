@@ -58,7 +58,8 @@ quern_test_unit(quern_actor_test support log_levels_test.cc tracing_test.cc supp
 # Grains, their state, and plain structs as messages. CI also runs this program under AddressSanitizer.
 quern_runtime_test(
   NAME quern_grain_test
-  SRCS acceptance_gate_test.cc deactivation_test.cc epoch_guard_test.cc fiber_sync_test.cc grain_host_test.cc grain_id_test.cc
+  SRCS acceptance_gate_test.cc deactivation_test.cc epoch_guard_test.cc fiber_sync_test.cc
+       flat_table_test.cc grain_host_test.cc grain_id_test.cc
        grain_kinds_test.cc grain_test.cc handler_error_test.cc held_saves_test.cc idleness_test.cc line_writer_test.cc logger_test.cc
        memory_state_store_test.cc node_lease_test.cc state_test.cc state_update_test.cc)
 quern_test_unit(quern_grain_test features direct_route_test.cc grain_activation_test.cc grain_deactivation_test.cc grain_filter_test.cc

@@ -69,6 +69,32 @@ TEST(EpochGuardTest, RaiseRefusesOlderEpochs) {
   EXPECT_EQ(guard.Highest(GrainId("cart", "42")), (Epoch{0, 1, 2, 1}));
 }
 
+TEST(EpochGuardTest, GrainsWithOneHashKeepTheirOwnEpochs) {
+  EpochGuard guard;
+  const GrainId first("cart", "1");
+  const GrainId second("cart", "2");
+
+  guard.Raise({first, /*known_hash=*/42}, Epoch{.counter = 9});
+  guard.Raise({second, /*known_hash=*/42}, Epoch{.counter = 3});
+
+  EXPECT_EQ(guard.Highest({first, 42}).counter, 9U);
+  EXPECT_EQ(guard.Highest({second, 42}).counter, 3U);
+}
+
+TEST(EpochGuardTest, AGrainThatKeepsSendingOutlastsAScan) {
+  EpochGuard guard(1024);
+  for (int i = 0; i < 20'000; ++i) {
+    ASSERT_TRUE(guard.Check(Stamp(std::to_string(i), 7)).ok());
+    if (i % 16 != 0) continue;
+    ASSERT_EQ(guard.Check(Stamp("busy", i == 0 ? 7 : 6)).ok(), i == 0) << i;
+  }
+
+  guard.Shrink(256);
+
+  EXPECT_FALSE(guard.Check(Stamp("busy", 6)).ok());
+  EXPECT_TRUE(guard.Highest(GrainId("cart", "19000")).IsZero());
+}
+
 TEST(EpochGuardTest, AFullTableForgetsTheLeastRecentlyUsedGrain) {
   EpochGuard guard(16);  // one grain a shard
   for (int i = 0; i < 1000; ++i) {

@@ -11,10 +11,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "grain/grain_host.h"
 #include "grain_test_kit.h"
 #include "quern/runtime/activation_outcome.h"
 #include "quern/runtime/memory_state_store.h"
 #include "quern/runtime/network_port.h"
+#include "system/system_core.h"
 
 namespace quern::testing {
 namespace {
@@ -102,6 +104,16 @@ class GrainHostTest : public ::testing::Test {
   System system_{
       SystemOptions{.name = "host", .workers = 2, .clock = &clock_, .state_store = &store_}};
 };
+
+TEST_F(GrainHostTest, TheHashOfAGrainLeadsToNoOtherGrain) {
+  ActivatedAt(At(1));
+  internal::GrainHost& host = system_.core()->grain_host();
+  const size_t hash = GrainIdHash()(kId);
+
+  EXPECT_TRUE(host.Find({kId, hash}));
+  EXPECT_FALSE(host.Find({GrainId("tally", "b"), hash}));
+  EXPECT_FALSE(host.Find({GrainId("tallz", "a"), hash}));
+}
 
 TEST_F(GrainHostTest, ActivateUsesTheGivenEpoch) {
   const auto info = Activate(kId, At(7)).get();

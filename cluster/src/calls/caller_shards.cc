@@ -27,7 +27,7 @@ size_t CountTells(const WaitingLine& line) {
 std::vector<UnfinishedWork> CallerShards::WaitingTells() {
   std::vector<UnfinishedWork> work = {{.place = UnfinishedWork::Place::kRoute}};
   for (Shard& shard : shards_) {
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     work.front().dropped += shard.dropped_tells;
     for (const auto& [id, line] : shard.waiting) {
       const size_t tells = CountTells(line);
@@ -43,20 +43,20 @@ std::vector<UnfinishedWork> CallerShards::WaitingTells() {
 
 void CallerShards::CountDropped(const GrainId& id, const WaitingLine::Calls& calls) {
   Shard& shard = Of(id);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   shard.dropped_tells += CountTells(calls);
 }
 
 bool CallerShards::HasWaiting(const GrainId& id) {
   Shard& shard = Of(id);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   return shard.waiting.contains(id);
 }
 
 bool CallerShards::Holds(const GrainId& id,
                          absl::FunctionRef<bool(const GrainCallPtr&)> is_wanted) {
   Shard& shard = Of(id);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   const auto waiting = shard.waiting.find(id);
   if (waiting == shard.waiting.end()) return false;
   return std::ranges::any_of(waiting->second.calls_by_rank(), [&](const auto& ranked) {
@@ -92,7 +92,7 @@ bool CallerShards::HoldsFrom(const GrainId& id, const remoting::ProcessId& from)
 
 void CallerShards::NoteMovingHome(const GrainId& id, uint64_t term) {
   Shard& shard = Of(id);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   const auto waiting = shard.waiting.find(id);
   if (waiting != shard.waiting.end()) waiting->second.SetMovingTerm(term);
 }
@@ -102,7 +102,7 @@ std::set<std::pair<GrainId, Epoch>> CallerShards::ForwardAfter(
     const std::function<bool(uint64_t)>& has_ended, uint64_t process) {
   std::set<std::pair<GrainId, Epoch>> addressed;
   for (Shard& shard : shards_) {
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     for (auto& [id, line] : shard.waiting) {
       const uint64_t term = line.moving_term();
       if (term == 0 || !has_ended(term)) continue;
@@ -116,14 +116,14 @@ std::set<std::pair<GrainId, Epoch>> CallerShards::ForwardAfter(
 
 bool CallerShards::HasWaitingTells(const GrainId& id) {
   Shard& shard = Of(id);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   const auto waiting = shard.waiting.find(id);
   return waiting != shard.waiting.end() && CountTells(waiting->second) > 0;
 }
 
 bool CallerShards::IsLocating(const GrainId& id) {
   Shard& shard = Of(id);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   const auto waiting = shard.waiting.find(id);
   return waiting != shard.waiting.end() && waiting->second.location() == nullptr &&
          waiting->second.parked_as() == 0;
@@ -131,7 +131,7 @@ bool CallerShards::IsLocating(const GrainId& id) {
 
 bool CallerShards::IsParked(const GrainId& id) {
   Shard& shard = Of(id);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   const auto waiting = shard.waiting.find(id);
   return waiting != shard.waiting.end() && waiting->second.parked_as() != 0;
 }
@@ -140,7 +140,7 @@ bool CallerShards::IsParked(const GrainId& id) {
 std::function<bool()> CallerShards::EarlierCallsHaveEnded() {
   std::vector<std::weak_ptr<const int>> eras;
   for (Shard& shard : shards_) {
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     eras.push_back(std::exchange(shard.era, std::make_shared<const int>(0)));
   }
   return [eras = std::move(eras)] {
@@ -152,7 +152,7 @@ std::vector<GrainId> CallerShards::TakeReceivers(const GrainId& sender) {
   std::vector<GrainId> receivers;
   for (Shard& shard : shards_) {
     if (!shard.recent_ages) continue;  // the tells of the sender were noted before its end
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     shard.recent.Take(sender, &receivers);
   }
   std::ranges::sort(receivers);
@@ -161,7 +161,7 @@ std::vector<GrainId> CallerShards::TakeReceivers(const GrainId& sender) {
 
 void CallerShards::NoteEnded(const GrainId& receiver, const GrainId& sender, const Epoch& epoch) {
   Shard& shard = Of(receiver);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   const auto waiting = shard.waiting.find(receiver);
   if (waiting != shard.waiting.end()) waiting->second.NoteEnded(sender, epoch);
 }
@@ -170,7 +170,7 @@ void CallerShards::Inherit(const std::set<GrainId>& receivers, const GrainId& se
                            const Epoch& ended, const Epoch& successor) {
   for (const GrainId& receiver : receivers) {
     Shard& shard = Of(receiver);
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     NoteTell(shard, sender, receiver);
     const auto waiting = shard.waiting.find(receiver);
     if (waiting == shard.waiting.end()) continue;
@@ -188,7 +188,7 @@ void CallerShards::Stop() {
   for (Shard& shard : shards_) {
     std::unordered_map<GrainId, WaitingLine, GrainIdHash> waiting;
     {
-      absl::MutexLock lock(&shard.mutex);
+      const ShortLock::Holder lock(shard.mutex);
       shard.stopped = true;
       waiting.swap(shard.waiting);
       for (const auto& [id, line] : waiting) shard.dropped_tells += CountTells(line);

@@ -15,12 +15,14 @@
 
 #include <absl/base/thread_annotations.h>
 #include <absl/functional/function_ref.h>
-#include <absl/synchronization/mutex.h>
 
 #include "calls/recent_tells.h"
 #include "calls/waiting_line.h"
+#include "quern/runtime/internal/short_lock.h"
 
 namespace quern::cluster {
+
+using quern::internal::ShortLock;
 
 class CallerShards {
  public:
@@ -29,8 +31,8 @@ class CallerShards {
   // Each grain belongs to one shard. Messages are queued and sent while its lock is held, so that
   // none can overtake those that wait. Some are refused there, so a DeadLetterHold surrounds the
   // lock: a subscriber to dead letters may send to a grain of the same shard.
-  struct Shard {
-    absl::Mutex mutex;
+  struct alignas(64) Shard {
+    ShortLock mutex;
     std::unordered_map<GrainId, WaitingLine, GrainIdHash> waiting ABSL_GUARDED_BY(mutex);
     RecentTells recent ABSL_GUARDED_BY(mutex){kRecentTellsMax / kCount};
     // A timer is set, as always while `recent` is not empty. Written under the mutex.
@@ -44,18 +46,7 @@ class CallerShards {
   explicit CallerShards(std::function<void(std::function<void()>)> later)
       : later_(std::move(later)) {}
 
-  Shard& Of(const GrainId& id) { return Of(GrainIdHash()(id)); }
-  Shard& Of(size_t hash) { return shards_[hash % kCount]; }
-
-  // A message for a grain that was on another node is encoded before its location is looked up, which
-  // saves a second look-up. A wrong guess costs only time, so these need no lock and no ordering.
-  bool WasRemote(size_t hash) const {
-    return remote_[hash % remote_.size()].load(std::memory_order_relaxed) == hash;
-  }
-  void NotePlace(size_t hash, bool is_remote) {
-    if (WasRemote(hash) != is_remote)
-      remote_[hash % remote_.size()].store(is_remote ? hash : 0, std::memory_order_relaxed);
-  }
+  Shard& Of(const quern::internal::GrainKey& key) { return shards_[key.hash % kCount]; }
 
   // These six act as those of GrainCaller.
   bool HoldsFrom(const GrainId& id, const remoting::ProcessId& from);
@@ -107,7 +98,7 @@ class CallerShards {
 
   void AgeLater(Shard& shard) {
     later_([this, &shard] {
-      absl::MutexLock lock(&shard.mutex);
+      const ShortLock::Holder lock(shard.mutex);
       shard.recent.Age();
       shard.recent_ages = !shard.recent.empty();
       if (shard.recent_ages) AgeLater(shard);
@@ -116,7 +107,6 @@ class CallerShards {
 
   const std::function<void(std::function<void()>)> later_;
   std::array<Shard, kCount> shards_;
-  std::array<std::atomic<size_t>, 1024> remote_{};
 };
 
 }  // namespace quern::cluster

@@ -13,10 +13,14 @@
 #include "calls/search_gate.h"
 #include "calls/waiting_line.h"
 #include "quern/runtime/dead_letter_hold.h"
+#include "quern/runtime/internal/grain_key.h"
 #include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/internal/starvation.h"
 
 namespace quern::cluster {
+
+using quern::internal::GrainKey;
+using quern::internal::KnownGrain;
 
 // Sends each new message at once, or puts it into the line of its grain.
 class GrainCaller::Impl {
@@ -30,16 +34,19 @@ class GrainCaller::Impl {
         searches_(std::make_shared<SearchGate>(executor, clock)),
         lines_(std::make_shared<LineDriver>(options, locator, network, local, executor, clock)) {}
 
-  // The executor takes the locks of the shards, too, so no codec runs under one.
+  // The executor takes the locks of the shards, too, so no codec runs under one. A message for a grain that was on
+  // another node is encoded before the look-up, whose memory loads meanwhile.
   TellResult Route(const GrainId& id, RemoteMessage message) {
+    KnownGrain* const known = quern::internal::KnownGrainOf(message, id);
+    const Target target{known != nullptr ? known->key() : GrainKey(id), known};
+    locations_.Prefetch(target.key);
     GrainCallPtr first;
     std::optional<TellResult> told;
-    const size_t hash = GrainIdHash()(id);
-    if (local_ != nullptr && !shards_.WasRemote(hash))
-      told = SendOrQueue(id, hash, message, nullptr, &first);
+    if (local_ != nullptr && !target.WasRemote())
+      told = SendOrQueue(target, message, nullptr, &first);
     if (!told.has_value()) {
       OutgoingMessage out(network_, message);
-      told = SendOrQueue(id, hash, message, &out, &first);
+      told = SendOrQueue(target, message, &out, &first);
     }
     if (first != nullptr) lines_->ActivateOrLocate(first->id, first->given_up);
     return told.value_or(TellResult::kUnreachable);
@@ -49,7 +56,7 @@ class GrainCaller::Impl {
     EncodeInAdvance(message);
     Shard& shard = shards_.Of(id);
     DeadLetterHold hold;
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     if (shard.stopped) return FailStopped(id, std::move(message));
     const GrainCallPtr call = NewCall(shard, id, std::move(message));
     call->if_active = inspect;
@@ -69,7 +76,7 @@ class GrainCaller::Impl {
                const remoting::ProcessId& from) {
     Shard& shard = shards_.Of(id);
     DeadLetterHold hold;
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     if (shard.stopped) return (void)FailStopped(id, std::move(message));
     GrainCallPtr call = NewCall(shard, id, std::move(message));
     call->forwarded = true;
@@ -92,7 +99,7 @@ class GrainCaller::Impl {
 
   void NoteTellToActor(const GrainId& sender, const GrainId& target) {
     Shard& shard = shards_.Of(target);
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     shards_.NoteTell(shard, sender, target);
   }
 
@@ -106,13 +113,27 @@ class GrainCaller::Impl {
  private:
   using Shard = CallerShards::Shard;
 
+  struct Target {
+    bool WasRemote() const {
+      return known != nullptr && known->was_remote.load(std::memory_order_relaxed);
+    }
+    void NotePlace(bool is_remote) const {
+      if (known != nullptr && WasRemote() != is_remote)
+        known->was_remote.store(is_remote, std::memory_order_relaxed);
+    }
+
+    GrainKey key;
+    KnownGrain* known;  // null unless the message comes straight from a Ref
+  };
+
   // Returns nothing, and leaves the message untouched, if that goes to another node and `out` is null.
   // Sets `first` if the message begins a line, whose grain must then be located.
-  std::optional<TellResult> SendOrQueue(const GrainId& id, size_t hash, RemoteMessage& message,
+  std::optional<TellResult> SendOrQueue(const Target& target, RemoteMessage& message,
                                         OutgoingMessage* out, GrainCallPtr* first) {
-    Shard& shard = shards_.Of(hash);
+    const GrainId& id = *target.key.id;
+    Shard& shard = shards_.Of(target.key);
     DeadLetterHold hold;
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     if (shard.stopped) return FailStopped(id, std::move(message));
     if (const Epoch returned_by = quern::internal::ReturnedMessages::From(id);
         !returned_by.IsZero()) {
@@ -133,8 +154,8 @@ class GrainCaller::Impl {
       const Location* const location = waiting->second.location();
       if (out == nullptr && location != nullptr && !location->is_local) return std::nullopt;
     } else if (const quern::internal::Scratch<Location> location;
-               locations_.Find(id, &*location, /*tells=*/can_be_overtaken)) {
-      shards_.NotePlace(hash, !location->is_local);
+               locations_.Find(target.key, &*location, /*tells=*/can_be_overtaken)) {
+      target.NotePlace(!location->is_local);
       if (!location->is_local && out == nullptr) return std::nullopt;
       // No message is waiting, so one that goes straight to the activation cannot overtake another.
       if (!location->is_local) {
@@ -190,7 +211,7 @@ class GrainCaller::Impl {
   // Takes the message if it can be sent to another node now. Otherwise returns null.
   GrainCallPtr CallIfElsewhere(GrainAsk& ask, Location* location) {
     Shard& shard = shards_.Of(ask.target);
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     if (shard.stopped || shard.waiting.contains(ask.target) ||
         !locations_.Find(ask.target, location) || location->is_local) {
       return nullptr;

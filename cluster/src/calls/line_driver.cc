@@ -54,7 +54,7 @@ LineDriver::LineDriver(const GrainCaller::Options& options, Locator& locator,
 void LineDriver::Flush(const GrainId& id, const Epoch& addressed, Flushed done) {
   QUERN_DCHECK(executor_.IsCallerSerialized());
   Shard& shard = shards_.Of(id);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   WaitingLine::Marker marker{.addressed = addressed, .done = std::move(done)};
   if (const auto waiting = shard.waiting.find(id); waiting != shard.waiting.end()) {
     waiting->second.AddMarker(std::move(marker));
@@ -114,7 +114,7 @@ void LineDriver::Later(Duration pause, std::function<void(LineDriver&)> work) {
 void LineDriver::GetInLine(const GrainCallPtr& call) {
   Shard& shard = shards_.Of(call->id);
   DeadLetterHold hold;
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   if (!shard.stopped) return Wait(shard, call);
   std::move(call->message)
       .Fail(absl::UnavailableError("call " + call->id.ToString() + ": stopped"));
@@ -122,7 +122,7 @@ void LineDriver::GetInLine(const GrainCallPtr& call) {
 
 bool LineDriver::HasStopped(const GrainId& id) {
   Shard& shard = shards_.Of(id);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   return shard.stopped;
 }
 
@@ -226,7 +226,7 @@ bool LineDriver::AwaitsHost(const GrainId& id, const Location& location, Time un
   bool awaits = false;
   {
     Shard& shard = shards_.Of(id);
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     const auto waiting = shard.waiting.find(id);
     awaits = waiting != shard.waiting.end() &&
              HasCall(waiting->second, state == kLost ? CanBeOvertaken : IsTell);
@@ -273,7 +273,7 @@ void LineDriver::Resolve(const GrainId& id) {
   const GrainCaller::Inspect* inspect = nullptr;
   {
     Shard& shard = shards_.Of(id);
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     const auto waiting = shard.waiting.find(id);
     if (waiting == shard.waiting.end()) return;
     std::tie(until, stale) = waiting->second.Search();
@@ -302,7 +302,7 @@ void LineDriver::WithLine(const GrainId& id, absl::FunctionRef<void(WaitingLine&
                           bool on_executor) {
   Shard& shard = shards_.Of(id);
   DeadLetterHold hold;
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   const auto waiting = shard.waiting.find(id);
   if (waiting == shard.waiting.end()) return;
   WaitingLine& line = waiting->second;
@@ -356,7 +356,7 @@ void LineDriver::OnNotLocated(const GrainId& id, const Status& why, Time until) 
   WaitingLine::Calls failing;
   {
     Shard& shard = shards_.Of(id);
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     const auto waiting = shard.waiting.find(id);
     if (waiting == shard.waiting.end()) return;
     WaitingLine& line = waiting->second;

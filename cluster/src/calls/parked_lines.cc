@@ -35,7 +35,7 @@ bool ParkedLines::Park(const GrainId& id, const Status& why) {
   WaitingLine::Calls failing;
   {
     CallerShards::Shard& shard = parts_.shards.Of(id);
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     const auto waiting = shard.waiting.find(id);
     if (waiting == shard.waiting.end() || waiting->second.is_encoding()) return false;
     WaitingLine& line = waiting->second;
@@ -75,7 +75,7 @@ int ParkedLines::Room() const { return kSearchesMax - searches_.load(std::memory
 bool ParkedLines::Defer(const GrainId& id) {
   if (Room() > 0 && (!lags_ || queue_.empty())) return false;
   CallerShards::Shard& shard = parts_.shards.Of(id);
-  const absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   const auto waiting = shard.waiting.find(id);
   if (waiting == shard.waiting.end()) return false;
   WaitingLine& line = waiting->second;
@@ -115,7 +115,7 @@ void ParkedLines::Renew(WaitingLine& line) const {
 
 bool ParkedLines::Unpark(const GrainId& id, uint64_t number) {
   CallerShards::Shard& shard = parts_.shards.Of(id);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   const auto waiting = shard.waiting.find(id);
   return waiting != shard.waiting.end() && waiting->second.parked_as() == number &&
          Unpark(waiting->second);

@@ -81,6 +81,9 @@ class ClientImpl : public Client,
                      remoting::Replier replier) override {
     receiver_->ReceiveOnLane(reader, from, message, std::move(credit), std::move(replier));
   }
+  void OnLaneAhead(size_t reader, std::span<const remoting::UserMessage* const> messages) override {
+    receiver_->Expect(reader, messages);
+  }
   std::shared_ptr<void> OnLaneThread() override { return receiver_->OnLaneThread(); }
 
   Status StartNetwork();

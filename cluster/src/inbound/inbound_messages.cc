@@ -1,5 +1,6 @@
 #include "inbound/inbound_messages.h"
 
+#include <array>
 #include <optional>
 #include <utility>
 
@@ -251,6 +252,14 @@ void InboundMessages::ReceiveOnLane(size_t reader, const remoting::NodeIdentity&
   }
 }
 
+void InboundMessages::Expect(size_t reader,
+                             std::span<const remoting::UserMessage* const> messages) {
+  std::array<ExpectedGrains, remoting::kReadAheadMax> grains;
+  for (size_t i = 0; i < messages.size(); ++i)
+    grains[i] = {&messages[i]->grain, &messages[i]->sender.grain};
+  readers_[reader].inbox->Expect(std::span(grains).first(messages.size()));
+}
+
 void InboundMessages::DeliverOnLane(Reader& reader, const remoting::NodeIdentity& from,
                                     const remoting::UserMessage& wire, RemoteMessage message,
                                     uint64_t crossed) {
@@ -271,7 +280,7 @@ void InboundMessages::DeliverOnLane(Reader& reader, const remoting::NodeIdentity
   }
   std::optional<Epoch> last;
   {
-    const absl::MutexLock lock(&reader.delivering);
+    const ShortLock::Holder lock(reader.delivering);
     last = Offer(from.process_id, wire, message);
   }
   if (!last.has_value()) return;

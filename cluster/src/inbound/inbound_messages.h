@@ -20,13 +20,13 @@
 #include <vector>
 
 #include <absl/functional/any_invocable.h>
-#include <absl/synchronization/mutex.h>
 
 #include "inbound/kept_replies.h"
 #include "inbound/lost_routes.h"
 #include "member/node_context.h"
 #include "quern/cluster/grain_caller.h"
 #include "quern/remoting/internal/worker_lanes.h"
+#include "quern/runtime/internal/short_lock.h"
 #include "quern/runtime/network_inbox.h"
 
 namespace quern::cluster {
@@ -48,13 +48,14 @@ class InboundMessages {
                remoting::Replier replier);
 
   // Has the workers run the lanes of the network, unless this node is simulated. `handler` passes its
-  // calls on to the next three methods. Fails as RunLanesOnWorkers().
+  // calls on to the next four methods. Fails as RunLanesOnWorkers().
   Status StartLanes(int workers, remoting::LaneHandler* handler);
   // Act as the methods of LaneHandler, on its threads.
   void ReceiveOnLane(size_t reader, const remoting::NodeIdentity& from, remoting::UserMessage& wire,
                      Credit&& credit, remoting::Replier&& replier);
   void ReceiveOnLane(size_t reader, const remoting::NodeIdentity& from,
                      const remoting::UserMessage& wire, std::span<remoting::GroupedTell> tells);
+  void Expect(size_t reader, std::span<const remoting::UserMessage* const> messages);
   std::shared_ptr<void> OnLaneThread() const { return NetworkInbox::For(context_.port); }
 
   // Notes the end of an activation, whose answers to batches may not have been sent yet.
@@ -76,10 +77,12 @@ class InboundMessages {
   Time last_forwarded() const { return last_forwarded_; }
 
  private:
+  using ShortLock = quern::internal::ShortLock;
+
   struct alignas(64) Reader {
     std::unique_ptr<NetworkInbox> inbox;
     std::atomic<size_t> posted = 0;  // messages that the executor has not delivered yet
-    absl::Mutex delivering;          // to a grain; `drained_` does not change meanwhile
+    ShortLock delivering;            // to a grain; `drained_` does not change meanwhile
   };
 
   void Post(absl::AnyInvocable<void()> work) const;

@@ -160,6 +160,9 @@ class NodeImpl : public Node,
     if (client_rules_.Admit(from, message, none, *options_.logger))
       receiver_->ReceiveOnLane(reader, from, message, tells);
   }
+  void OnLaneAhead(size_t reader, std::span<const remoting::UserMessage* const> messages) override {
+    receiver_->Expect(reader, messages);
+  }
   std::shared_ptr<void> OnLaneThread() override { return receiver_->OnLaneThread(); }
 
   // MembershipObserver

@@ -18,6 +18,14 @@ struct LastAddress {
   }
 
   [[gnu::noinline]] Status Parse(const std::string& next) {
+    // Mostly the process is the same.
+    const size_t peer_bytes = text.empty() ? 0 : text.size() - parsed.path.size();
+    const std::string_view peer = std::string_view(next).substr(0, peer_bytes);
+    if (peer_bytes != 0 && quern::internal::IsSameText(peer, {text.data(), peer_bytes})) {
+      quern::internal::Overwrite(std::string_view(next).substr(peer_bytes), &parsed.path);
+      quern::internal::Overwrite(next, &text);
+      return absl::OkStatus();
+    }
     Status status = parsed.Assign(next);
     text = status.ok() ? std::string_view(next) : std::string_view();
     return status;

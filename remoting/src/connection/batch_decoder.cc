@@ -4,6 +4,7 @@
 
 #include "connection/wire_convert.h"
 #include "frame/fields.h"
+#include "quern/runtime/internal/reused_memory.h"
 
 namespace quern::remoting {
 namespace {
@@ -17,6 +18,7 @@ constexpr uint32_t kUserMessagesTag = BytesTag(UserBatch::kMessagesFieldNumber);
 constexpr uint32_t kCancelledTag = VarintTag(UserBatch::kCancelledFieldNumber);
 constexpr uint32_t kRepliesTag = BytesTag(wire::v1::ReplyBatch::kRepliesFieldNumber);
 constexpr char kRequestIdTag = VarintTag(wire::v1::UserMessage::kRequestIdFieldNumber);
+constexpr size_t kAheadBytesMax = 2048;
 
 // An unknown field takes two bytes on the wire but many more in a generated class. The fields of a
 // message are therefore counted before it is parsed.
@@ -35,6 +37,15 @@ void ReleaseIfLarge(std::string* body) {
 }
 
 }  // namespace
+
+// Asks have messages of their own, because a tell would free the strings of the call chain.
+struct BatchDecoder::Ahead {
+  size_t count = 0;
+  std::array<UserMessage*, kReadAheadMax> messages{};
+  std::array<Arrival, kReadAheadMax> arrivals{};
+  std::array<UserMessage, kReadAheadMax> tells{};
+  std::array<UserMessage, kReadAheadMax> asks{};
+};
 
 struct BatchDecoder::Batch {
   FrameType type;
@@ -138,16 +149,60 @@ CloseReason BatchDecoder::ReadUser(Batch* batch, std::string_view bytes) {
     ReadGroup(batch, arrival, message);
     return CloseReason::kNone;
   }
-  Status refusal;
-  if (!headers_.empty()) {
-    StatusOr<Headers> headers = Headers().With(headers_);
-    refusal = headers.status();
-    if (headers.ok()) message.headers = *std::move(headers);
+  const Status refusal = headers_.empty() ? absl::OkStatus() : MoveHeaders(message);
+  if (refusal.ok() && !message.grain.kind.empty() && !batch->in.at_end() &&
+      batch->sink.TakesGroups()) {
+    ReadAhead(batch, arrival, message);
+  } else {
+    batch->stopped = !batch->sink.OnUser(arrival, message, refusal);
   }
-  batch->stopped = !batch->sink.OnUser(arrival, message, refusal);
   message.headers = {};
   ReleaseIfLarge(&message.body);
   return CloseReason::kNone;
+}
+
+[[gnu::noinline]] Status BatchDecoder::MoveHeaders(UserMessage& message) const {
+  StatusOr<Headers> headers = Headers().With(headers_);
+  if (!headers.ok()) return headers.status();
+  message.headers = *std::move(headers);
+  return absl::OkStatus();
+}
+
+bool BatchDecoder::TakeNext(Batch* batch, Ahead& ahead) {
+  FieldReader next = batch->in;
+  if (!next.Next() || next.tag() != kUserMessagesTag) return false;
+  const std::string_view bytes = next.bytes();
+  if (bytes.size() > kAheadBytesMax || run_.BodyOf(bytes).has_value()) return false;
+  UserMessage& message = (bytes.starts_with(kRequestIdTag) ? ahead.asks : ahead.tells)[ahead.count];
+  Arrival& arrival = ahead.arrivals[ahead.count] = {};
+  if (!Parse(bytes, batch->now, &arrival, &message) || arrival.transfer != 0) return false;
+  if (!headers_.empty() && !MoveHeaders(message).ok()) return false;
+  message.peer_layouts = types_[arrival.type - 1].layouts;
+  ahead.messages[ahead.count++] = &message;
+  batch->in = next;
+  return true;
+}
+
+// The messages have their own copies, because the connection may close, and free the frame, while they are delivered.
+[[gnu::noinline, gnu::flatten]] void BatchDecoder::ReadAhead(Batch* batch, const Arrival& arrival,
+                                                             UserMessage& first) {
+  const quern::internal::Scratch<Ahead> ahead;
+  ahead->arrivals[0] = arrival;
+  ahead->messages[0] = &first;
+  ahead->count = 1;
+  while (ahead->count < kReadAheadMax && TakeNext(batch, *ahead)) {
+  }
+  const auto messages = std::span(ahead->messages).first(ahead->count);
+  --sequences_[0];  // a message counts once the sink has it
+  bool is_open = messages.size() == 1 || batch->sink.OnAhead(messages);
+  for (size_t i = 0; i < messages.size(); ++i) {
+    if (is_open) {
+      ++sequences_[0];
+      is_open = batch->sink.OnUser(ahead->arrivals[i], *messages[i], absl::OkStatus());
+    }
+    messages[i]->headers = {};
+  }
+  batch->stopped = !is_open;
 }
 
 [[gnu::noinline]] void BatchDecoder::ReadGroup(Batch* batch, const Arrival& arrival,

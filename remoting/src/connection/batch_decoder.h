@@ -1,5 +1,5 @@
 // Decodes batch frames message by message, so that a frame never makes us hold more than one
-// decoded message, or one TellGroup.
+// large decoded message and a few small ones.
 //
 //   BatchDecoder decoder;
 //   CloseReason reason = decoder.Read(FrameType::kUserBatch, body, now, sink);
@@ -46,6 +46,8 @@ class BatchSink {
   virtual bool OnTells(const Arrival&, UserMessage& /*message*/, std::span<GroupedTell>) {
     return false;
   }
+  // If TakesGroups(), this shows messages before OnUser() gets them.
+  virtual bool OnAhead(std::span<const UserMessage* const> /*messages*/) { return true; }
   // Called when the peer no longer wants the reply to an earlier request, which may be unknown.
   virtual bool OnCancel(uint64_t request_id) = 0;
   virtual bool OnReply(const Arrival& arrival, UserReply& reply) = 0;
@@ -67,6 +69,7 @@ class BatchDecoder {
 
  private:
   struct Batch;
+  struct Ahead;
   struct DeclaredType {
     std::string name;
     std::string layouts;
@@ -78,6 +81,12 @@ class BatchDecoder {
   CloseReason ReadItem(Batch* batch, std::string_view bytes);
   CloseReason ReadUser(Batch* batch, std::string_view bytes);
   void ReadGroup(Batch* batch, const Arrival& arrival, UserMessage& first);
+  // Delivers `first` and the small messages that follow it.
+  void ReadAhead(Batch* batch, const Arrival& arrival, UserMessage& first);
+  // Decodes the next field into `ahead`. Returns false, and leaves it to Read(), unless it is a small and valid message.
+  bool TakeNext(Batch* batch, Ahead& ahead);
+  // Gives `headers_` to the message, or returns the rule that they break.
+  Status MoveHeaders(UserMessage& message) const;
   // Returns false if the message is malformed. Its headers are left in `headers_`.
   bool Parse(std::string_view bytes, Time now, Arrival* arrival, UserMessage* message);
   CloseReason ReadReply(Batch* batch, std::string_view bytes);

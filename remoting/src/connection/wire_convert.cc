@@ -7,6 +7,7 @@
 
 #include "quern/remoting/limits.h"
 #include "quern/remoting/status_payloads.h"
+#include "quern/runtime/internal/short_text.h"
 #include "quern/runtime/internal/utf8.h"
 
 namespace quern::remoting {
@@ -40,35 +41,6 @@ Status CheckTypeAndSize(const std::string& type, const std::string& body, size_t
   return body.size() <= bytes_max ? absl::OkStatus() : TooLarge(type, body.size(), bytes_max);
 }
 
-template <typename Word>
-Word WordAt(const char* at) {
-  Word word;
-  std::memcpy(&word, at, sizeof word);
-  return word;
-}
-
-// Returns true if all bytes are printable ASCII. It looks at sixteen at a time, because the names of
-// each message are checked on both sides.
-bool IsPrintable(std::string_view text) {
-  using Bytes [[gnu::vector_size(16)]] = uint8_t;
-  using Halves [[gnu::vector_size(16)]] = uint64_t;
-  const auto outside = [](Halves bytes) {
-    return std::bit_cast<Halves>(std::bit_cast<Bytes>(bytes) - uint8_t{' '} > uint8_t{'~' - ' '});
-  };
-  const char* at = text.data();
-  const char* const end = at + text.size();
-  Halves found;
-  if (text.size() >= 16) {
-    found = outside(WordAt<Halves>(end - 16));
-    for (; at < end - 16; at += 16) found |= outside(WordAt<Halves>(at));
-  } else if (text.size() >= 8) {
-    found = outside(Halves{WordAt<uint64_t>(at), WordAt<uint64_t>(end - 8)});
-  } else {
-    return std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; });
-  }
-  return (found[0] | found[1]) == 0;
-}
-
 [[gnu::noinline]] bool IsUtf8WithoutControls(std::string_view text) {
   return !std::ranges::any_of(text, IsControl) && quern::internal::IsUtf8(text);
 }
@@ -82,7 +54,7 @@ bool IsPrintable(std::string_view text) {
 
 bool IsName(std::string_view name, size_t bytes_max) {
   if (name.empty() || name.size() > bytes_max) return false;
-  return IsPrintable(name) || IsUtf8WithoutControls(name);
+  return quern::internal::IsPrintable(name) || IsUtf8WithoutControls(name);
 }
 
 [[gnu::noinline]] Status TooLarge(std::string_view what, size_t bytes, size_t bytes_max) {

@@ -31,7 +31,7 @@ class Admission {
   bool Admit(uint64_t flow, uint32_t cost) {
     Usage& usage = flows_[flow];
     if (!HasRoom(usage, cost)) {
-      if (usage.messages == 0) flows_.erase(flow);
+      if (usage.messages == 0) flows_.Erase(&usage);
       return false;
     }
     ++usage.messages;
@@ -43,16 +43,19 @@ class Admission {
 
   // Ends admitted messages: they were handled, dropped or lost.
   void Release(const FlowAmount& amount) {
-    const auto found = flows_.find(amount.flow);
-    QUERN_DCHECK(found != flows_.end());
-    QUERN_DCHECK(amount.messages <= found->second.messages && amount.bytes <= found->second.bytes);
-    found->second.messages -= amount.messages;
-    found->second.bytes -= amount.bytes;
-    if (found->second.messages == 0) flows_.erase(found);
+    Usage* const usage = flows_.Find(amount.flow);
+    QUERN_DCHECK(usage != nullptr);
+    QUERN_DCHECK(amount.messages <= usage->messages && amount.bytes <= usage->bytes);
+    usage->messages -= amount.messages;
+    usage->bytes -= amount.bytes;
+    if (usage->messages == 0) flows_.Erase(usage);
     bytes_ -= amount.bytes;
     node_bytes_ -= amount.bytes;
     QUERN_DCHECK(bytes_ <= node_bytes_ && (bytes_ == 0 || !flows_.empty()));
   }
+
+  // Begins to load what a later call for that flow needs.
+  void Prefetch(uint64_t flow) const { flows_.Prefetch(flow); }
 
   // Lowers the lane's budget to the peer's window.
   void SetWindow(uint64_t bytes) {

@@ -28,6 +28,15 @@ inline void Accumulate(const FlowAmount& amount, std::vector<FlowAmount>* amount
   amounts->back().bytes += amount.bytes;
 }
 
+// Calls `use` for each amount, and some time before that `prefetch` for its flow.
+void ForEachAmount(std::span<const FlowAmount> amounts, const auto& prefetch, const auto& use) {
+  constexpr size_t kAhead = 8;
+  for (size_t i = 0; i < amounts.size(); ++i) {
+    if (i + kAhead < amounts.size()) prefetch(amounts[i + kAhead].flow);
+    use(amounts[i]);
+  }
+}
+
 struct Credits {
   uint64_t received = 0;
   uint64_t window_bytes = 0;

@@ -4,44 +4,44 @@
 #define QUERN_REMOTING_SRC_FLOW_FLOW_TABLE_H_
 
 #include <cstdint>
-#include <utility>
 
-#include <absl/container/flat_hash_map.h>
+#include "quern/runtime/internal/flat_table.h"
 
 namespace quern::remoting {
 
 template <typename Value>
 class FlowTable {
  public:
-  FlowTable() = default;
-  FlowTable(FlowTable&& other) noexcept : values_(std::move(other.values_)) {
-    other.last_ = nullptr;
-  }
-
+  // `flow` is not 0.
   Value& operator[](uint64_t flow) {
-    if (last_ == nullptr || last_->first != flow) Load(flow);
-    return last_->second;
+    if (last_flow_ != flow) Load(flow);
+    return *last_;
   }
-  // Takes a flow or a result of find().
-  void erase(auto which) {
-    last_ = nullptr;
-    values_.erase(which);
+  // Returns null if there is none.
+  Value* Find(uint64_t flow) { return values_.Find(flow); }
+  void Prefetch(uint64_t flow) const { values_.Prefetch(flow); }
+
+  void Erase(const Value* value) {
+    last_flow_ = 0;
+    values_.Erase(value);
   }
-  void clear() {
-    last_ = nullptr;
-    values_.clear();
+  void Clear() {
+    last_flow_ = 0;
+    values_.Clear();
   }
 
-  auto find(uint64_t flow) { return values_.find(flow); }
-  auto begin() { return values_.begin(); }
-  auto end() { return values_.end(); }
+  void ForEach(const auto& visit) const { values_.ForEach(visit); }
   bool empty() const { return values_.empty(); }
 
  private:
-  [[gnu::noinline]] void Load(uint64_t flow) { last_ = &*values_.try_emplace(flow).first; }
+  [[gnu::noinline, gnu::flatten]] void Load(uint64_t flow) {
+    last_ = &values_[flow];
+    last_flow_ = flow;
+  }
 
-  absl::flat_hash_map<uint64_t, Value> values_;
-  std::pair<const uint64_t, Value>* last_ = nullptr;  // only Load() can move it
+  quern::internal::FlatTable<Value> values_;
+  uint64_t last_flow_ = 0;  // 0: none
+  Value* last_ = nullptr;
 };
 
 }  // namespace quern::remoting

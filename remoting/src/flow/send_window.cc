@@ -16,16 +16,16 @@ void SendWindow::Charge(MessageSource& source, uint64_t flow, uint32_t cost) {
 }
 
 [[gnu::noinline]] void SendWindow::Refund(FlowAmount amount) {
-  const auto found = flows_.find(amount.flow);
-  if (found == flows_.end()) return;
-  Flow& flow = found->second;
+  Flow* const found = flows_.Find(amount.flow);
+  if (found == nullptr) return;
+  Flow& flow = *found;
   amount.messages = std::min(amount.messages, flow.messages);
   flow.messages -= amount.messages;
   amount.bytes = flow.messages == 0 ? flow.bytes : std::min(amount.bytes, flow.bytes);
   flow.bytes -= amount.bytes;
   used_ -= amount.bytes;
   flow.source->Release(amount);
-  if (flow.messages == 0) flows_.erase(found);
+  if (flow.messages == 0) flows_.Erase(found);
   QUERN_DCHECK(used_ == 0 || !flows_.empty());
 }
 
@@ -66,13 +66,16 @@ bool SendWindow::OnCredits(const Credits& credits) {
   QUERN_DCHECK(unconfirmed_.empty() == (received_ == written_));
   window_ = credits.window_bytes;
   if (!is_shut_) limit_ = window_;
-  for (const FlowAmount& amount : credits.handled) Refund(amount);
+  ForEachAmount(
+      credits.handled, [this](uint64_t flow) { flows_.Prefetch(flow); },
+      [this](const FlowAmount& amount) { Refund(amount); });
   return true;
 }
 
 void SendWindow::End(const std::string& why) {
-  for (const auto& [id, flow] : flows_) flow.source->Release({id, flow.messages, flow.bytes});
-  flows_.clear();
+  flows_.ForEach(
+      [](uint64_t id, const Flow& flow) { flow.source->Release({id, flow.messages, flow.bytes}); });
+  flows_.Clear();
   while (!unconfirmed_.empty()) {
     const Run run = unconfirmed_.Pop();
     run.source->Lose(run.first, run.first + run.count - 1, why);

@@ -302,6 +302,11 @@ bool Channel::OnTells(const Arrival& arrival, UserMessage& message, std::span<Gr
   return connection_.open();
 }
 
+bool Channel::OnAhead(std::span<const UserMessage* const> messages) {
+  receiver_->OnAhead(messages);
+  return connection_.open();
+}
+
 bool Channel::OnCancel(uint64_t request_id) {
   receiver_->OnCancel(request_id);
   return connection_.open();

@@ -111,6 +111,7 @@ class Channel final : public StreamEvents, private ConnectionActions {
   CloseReason OnForward() override;
   bool OnUser(const Arrival& arrival, UserMessage& message, const Status& refusal) override;
   bool TakesGroups() const override { return receiver_->takes_groups(); }
+  bool OnAhead(std::span<const UserMessage* const> messages) override;
   bool OnTells(const Arrival& arrival, UserMessage& message, std::span<GroupedTell> tells) override;
   bool OnCancel(uint64_t request_id) override;
   bool OnReply(const Arrival& arrival, UserReply& reply) override;

@@ -64,7 +64,7 @@ LaneReceiver::LaneReceiver(NetworkContext& env, Connection& connection, uint64_t
   Deliver(message, std::move(credit), std::move(replier));
   message.asker = nullptr;
   if (std::exchange(delivering_, 0) != 0 && !asker.expired()) {
-    askers_.Put(arrival.request_id, std::move(asker));
+    askers_[arrival.request_id] = std::move(asker);
   }
 }
 
@@ -79,6 +79,11 @@ void LaneReceiver::OnTells(const Arrival& arrival, UserMessage& message,
   const ReleaserIfAny unlocked(env_.lock);
   env_.lane_handler->OnLaneTells(env_.reader, connection_.peer().identity, message, tells);
   for (GroupedTell& tell : tells) tell.credit = {};  // those of refused tells, without the lock
+}
+
+void LaneReceiver::OnAhead(std::span<const UserMessage* const> messages) {
+  const ReleaserIfAny unlocked(env_.lock);
+  env_.lane_handler->OnLaneAhead(env_.reader, messages);
 }
 
 void LaneReceiver::Deliver(UserMessage& message, Credit&& credit, Replier&& replier) {
@@ -111,7 +116,7 @@ void LaneReceiver::OnCancel(uint64_t request_id) {
   std::weak_ptr<RemoteAsker>* const found = askers_.Find(request_id);
   if (found == nullptr) return;
   const std::weak_ptr<RemoteAsker> weak = std::move(*found);
-  askers_.Erase(request_id);
+  askers_.Erase(found);
   const ReleaserIfAny unlocked(env_.lock);
   if (const std::shared_ptr<RemoteAsker> asker = weak.lock()) asker->GiveUp();
 }

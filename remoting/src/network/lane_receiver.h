@@ -11,9 +11,9 @@
 #include <memory>
 #include <string>
 
-#include "base/id_table.h"
 #include "chunk/chunk_assembler.h"
 #include "network/network_context.h"
+#include "quern/runtime/internal/flat_table.h"
 
 namespace quern::remoting {
 
@@ -28,6 +28,7 @@ class LaneReceiver {
   void OnUser(const Arrival& arrival, UserMessage& message, const Status& refusal);
   bool takes_groups() const { return env_.lane_handler != nullptr; }
   void OnTells(const Arrival& arrival, UserMessage& message, std::span<GroupedTell> tells);
+  void OnAhead(std::span<const UserMessage* const> messages);
   void OnReply(const Arrival& arrival, UserReply& reply);
   void OnCancel(uint64_t request_id);
   // Handles a chunk of the kind kData, from any connection of the peer, or kDiscard.
@@ -53,7 +54,7 @@ class LaneReceiver {
   ChunkAssembler bodies_;
   uint32_t asks_open_ = 0;
   uint64_t delivering_ = 0;  // the ask that the handler has now, until it is answered
-  IdTable<std::weak_ptr<RemoteAsker>> askers_;  // by request id
+  quern::internal::FlatTable<std::weak_ptr<RemoteAsker>> askers_{this};  // by request id
 };
 
 }  // namespace quern::remoting

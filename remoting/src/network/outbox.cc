@@ -316,7 +316,9 @@ void Outbox::Release(Entry* entry, size_t lane, std::span<const FlowAmount> ende
                      uint64_t window_bytes) {
   const ShortLock::Holder lock(lock_);
   Admission& admission = entry->lanes[lane].admission;
-  for (const FlowAmount& amount : ended) admission.Release(amount);
+  ForEachAmount(
+      ended, [&](uint64_t flow) { admission.Prefetch(flow); },
+      [&](const FlowAmount& amount) { admission.Release(amount); });
   admission.SetWindow(window_bytes);
   ShareBudget(/*exactly=*/true);
 }

@@ -21,9 +21,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/id_table.h"
 #include "quern/remoting/limits.h"
 #include "quern/runtime/clock.h"
+#include "quern/runtime/internal/flat_table.h"
 
 namespace quern::remoting {
 
@@ -40,9 +40,11 @@ class RequestTable {
   // `number` is chosen by the caller, who may Forget() the request by it; 0: none. Two requests
   // under way should not have the same one: only the first could be forgotten.
   uint64_t Add(Time deadline, Done&& done, uint64_t number = 0) {
-    const bool numbered = number != 0 && !requests_.Contains(IdOf(number));
+    const bool numbered = number != 0 && !Contains(IdOf(number));
     const uint64_t id = numbered ? IdOf(number) : 2 * last_id_++ + 1;
-    requests_.Put(id, std::move(done), deadline);
+    Request& request = requests_.Add(id);
+    request.done = std::move(done);
+    request.deadline = deadline;
     if (deadline != kNever) {
       deadlines_.push_back({deadline, id});
       next_deadline_ = std::min(next_deadline_, deadline);
@@ -60,7 +62,7 @@ class RequestTable {
     return true;
   }
 
-  bool Contains(uint64_t id) const { return requests_.Contains(id); }
+  bool Contains(uint64_t id) const { return requests_.Find(id) != nullptr; }
 
   // Returns the id of a request with a number. Requests without a number have odd ids.
   static uint64_t IdOf(uint64_t number) { return 2 * number; }
@@ -134,10 +136,8 @@ class RequestTable {
 
  private:
   struct Request {
-    Request(Done&& done_in, Time deadline_in) : done(std::move(done_in)), deadline(deadline_in) {}
-
-    Done done;
-    Time deadline;
+    Done done{};
+    Time deadline = kNever;
     uint64_t channel = 0;  // 0: not sent
     uint64_t position = 0;
   };
@@ -154,7 +154,10 @@ class RequestTable {
   // hashing.
   template <typename Predicate>
   std::vector<Ended> TakeIf(Predicate predicate, uint64_t read) {
-    std::vector<uint64_t> ids = requests_.IdsIf(predicate);
+    std::vector<uint64_t> ids;
+    requests_.ForEach([&](uint64_t id, const Request& request) {
+      if (predicate(request)) ids.push_back(id);
+    });
     std::ranges::sort(ids);
     std::vector<Ended> ended;
     for (const uint64_t id : ids) {
@@ -167,7 +170,7 @@ class RequestTable {
 
   // Removes the deadlines of answered requests, once they make up more than half of all.
   [[gnu::noinline, gnu::flatten]] void DropStale() {
-    std::erase_if(deadlines_, [this](const Deadline& d) { return !requests_.Contains(d.id); });
+    std::erase_if(deadlines_, [this](const Deadline& d) { return !Contains(d.id); });
     heaped_ = 0;
     next_deadline_ = kNever;
     for (const Deadline& left : deadlines_) next_deadline_ = std::min(next_deadline_, left.at);
@@ -176,7 +179,7 @@ class RequestTable {
   static constexpr size_t kStaleDeadlinesKept = 1024;
 
   uint64_t last_id_ = 0;
-  IdTable<Request> requests_;
+  quern::internal::FlatTable<Request> requests_;
   // The first `heaped_` are a heap with the earliest on top. Most requests end before theirs is needed there.
   std::vector<Deadline> deadlines_;
   size_t heaped_ = 0;

@@ -5,6 +5,8 @@
 #include <bit>
 #include <cstring>
 
+// The hash of a short id costs less than a call into the shared library.
+#define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include <absl/strings/ascii.h>
@@ -45,11 +47,14 @@ uint64_t HashIn(char* memory, const GrainId& id, uint64_t seed) {
   return HashIn(memory.data(), id, seed);
 }
 
-}  // namespace
+bool IsKind(std::string_view kind) {
+  return !kind.empty() && kind.size() <= kKindBytesMax &&
+         std::ranges::all_of(kind, [](uint8_t c) { return kIsKindByte[c]; });
+}
 
-Status GrainId::Validate() const {
-  if (kind.empty() || kind.size() > kKindBytesMax ||
-      !std::ranges::all_of(kind, [](uint8_t c) { return kIsKindByte[c]; })) {
+// Implements Validate() for all but the usual ids.
+[[gnu::noinline]] Status CheckUnusual(const std::string& kind, const std::string& key) {
+  if (!IsKind(kind)) {
     return absl::InvalidArgumentError("grain kind \"" + kind +
                                       "\": a kind has 1 to 64 characters of a-z 0-9 . _ -");
   }
@@ -58,12 +63,19 @@ Status GrainId::Validate() const {
                                       std::to_string(key.size()) +
                                       " bytes, but must have 1 to 255");
   }
-  if (std::ranges::all_of(key, [](char c) { return c >= ' ' && c <= '~'; })) return {};
   if (std::ranges::any_of(key, absl::ascii_iscntrl) || !internal::IsUtf8(key)) {
     return absl::InvalidArgumentError("grain key of kind " + kind +
                                       ": it must be UTF-8 without control characters");
   }
   return absl::OkStatus();
+}
+
+}  // namespace
+
+[[gnu::flatten]] Status GrainId::Validate() const {
+  const bool is_usual =
+      IsKind(kind) && !key.empty() && key.size() <= kKeyBytesMax && internal::IsPrintable(key);
+  return is_usual ? absl::OkStatus() : CheckUnusual(kind, key);
 }
 
 // Every call of a grain computes this hash, so it must not allocate for a valid id.

@@ -2,7 +2,7 @@
 // an ending activation to be replaced. Each local call of a grain looks here once.
 //
 //   ActivationTable::Shard& shard = table.ShardOf(key);
-//   absl::MutexLock lock(&shard.mutex);
+//   const ShortLock::Holder lock(shard.mutex);
 //   auto* entry = shard.Find(key);
 //
 // Thread-safe through the locks of the shards. Only ForEach() calls other code.
@@ -14,27 +14,20 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include <absl/base/thread_annotations.h>
-#include <absl/synchronization/mutex.h>
+#include <absl/container/inlined_vector.h>
 
 #include "grain/activation.h"
-#include "quern/runtime/internal/shrinking.h"
+#include "messaging/prefetch.h"
+#include "quern/runtime/internal/flat_table.h"
+#include "quern/runtime/internal/grain_key.h"
+#include "quern/runtime/internal/short_lock.h"
 #include "scheduler/system_hooks.h"
 
 namespace quern::internal {
-
-// A grain id with its hash, which is computed once per call.
-struct GrainKey {
-  explicit GrainKey(const GrainId& grain) : GrainKey(grain, GrainIdHash()(grain)) {}
-  GrainKey(const GrainId& grain, size_t known_hash) : id(&grain), hash(known_hash) {}
-
-  const GrainId* id;
-  size_t hash;
-};
 
 class ActivationTable {
  public:
@@ -51,63 +44,81 @@ class ActivationTable {
     std::vector<Order> orders;
   };
 
+  using Starts = absl::InlinedVector<ActivateDone, 1>;
+  struct Waits {
+    Starts starts;  // called when OnActivate has returned
+    Next next;
+  };
+
+  // An entry moves when its shard gains or loses another one.
   struct Entry {
     CellPtr<Activation> activation;
-    std::vector<ActivateDone> waiting;  // called when OnActivate has returned
-    std::unique_ptr<Next> next;         // usually null
+    std::unique_ptr<Waits> waits;  // null while the activation is active
 
-    Next& NextOf() {
-      if (next == nullptr) next = std::make_unique<Next>();
-      return *next;
+    Waits& WaitsOf() {
+      if (waits == nullptr) waits = std::make_unique<Waits>();
+      return *waits;
     }
   };
 
-  struct Shard {
-    // Returns null if the grain has no activation.
-    Entry* Find(const GrainKey& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
-      const auto found = entries.find(key);
-      return found == entries.end() ? nullptr : &found->second;
+  struct alignas(64) Shard {
+    // Returns null if the grain has no activation. Two grains may have the same hash, so the name decides.
+    [[gnu::always_inline]] Entry* Find(const GrainKey& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
+      return entries.Find(key.table_id(), [&](const Entry& entry) {
+        return key.Names(entry.activation->grain_id());
+      });
     }
     // Returns null unless the entry is that of `activation`.
     Entry* Of(const GrainKey& key, const Activation& activation)
         ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
-      Entry* const entry = Find(key);
-      return entry != nullptr && entry->activation.get() == &activation ? entry : nullptr;
+      return entries.Find(key.table_id(), [&](const Entry& entry) {
+        return entry.activation.get() == &activation;
+      });
     }
-    // The key must point to the id inside the activation, which the entry keeps alive.
-    Entry& Insert(CellPtr<Activation> activation, size_t hash)
+    Entry& Insert(const GrainKey& key, CellPtr<Activation> activation)
         ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
-      GrainKey key(activation->grain_id(), hash);
-      Entry& entry = entries[key];
+      Entry& entry = entries.Add(key.table_id());
       entry.activation = std::move(activation);
       return entry;
     }
     // Removes the entry and returns it.
-    Entry Remove(const GrainKey& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
-      auto node = entries.extract(key);
-      ShrinkIfSparse(entries);
-      return std::move(node.mapped());
+    Entry Remove(Entry* entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
+      Entry removed = std::move(*entry);
+      entries.Erase(entry);
+      entries.ShrinkIfSparse();
+      return removed;
+    }
+    template <typename Visit>
+    void ForEach(const Visit& visit) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
+      entries.ForEach([&](uint64_t, const Entry& entry) { visit(entry.activation); });
     }
 
-    struct Hash {
-      size_t operator()(const GrainKey& key) const { return key.hash; }
-    };
-    struct Equal {
-      bool operator()(const GrainKey& a, const GrainKey& b) const { return *a.id == *b.id; }
-    };
-
-    mutable absl::Mutex mutex;
-    std::unordered_map<GrainKey, Entry, Hash, Equal> entries ABSL_GUARDED_BY(mutex);
+    mutable ShortLock mutex;
+    FlatTable<Entry> entries;  // all but Prefetch() needs the mutex
     std::vector<CellPtr<Activation>> abandoned ABSL_GUARDED_BY(mutex);  // replaced, but not ended
   };
 
   Shard& ShardOf(const GrainKey& key) { return shards_[key.hash >> kShardShift]; }
   std::array<Shard, 64>& shards() { return shards_; }
 
+  // These two begin to load what a message to that grain needs: first its entry, and some time later its activation.
+  void PrefetchEntry(const GrainKey& key) { ShardOf(key).entries.Prefetch(key.table_id()); }
+  void PrefetchActivation(const GrainKey& key) {
+    Shard& shard = ShardOf(key);
+    const Activation* activation = nullptr;
+    {
+      const ShortLock::Holder lock(shard.mutex);
+      const Entry* const entry = shard.entries.Find(key.table_id());
+      if (entry == nullptr) return;
+      activation = entry->activation.get();
+    }
+    PrefetchLines(activation, sizeof *activation);  // it may be gone, which does no harm
+  }
+
   size_t size() const {
     size_t size = 0;
     for (const Shard& shard : shards_) {
-      absl::MutexLock lock(&shard.mutex);
+      const ShortLock::Holder lock(shard.mutex);
       size += shard.entries.size();
     }
     return size;
@@ -116,14 +127,14 @@ class ActivationTable {
   template <typename Visit>
   void ForEach(const Visit& visit) const {
     for (const Shard& shard : shards_) {
-      absl::MutexLock lock(&shard.mutex);
-      for (const auto& [key, entry] : shard.entries) visit(entry.activation);
+      const ShortLock::Holder lock(shard.mutex);
+      shard.ForEach(visit);
     }
   }
   template <typename Visit>
   void ForEachAbandoned(const Visit& visit) const {
     for (const Shard& shard : shards_) {
-      absl::MutexLock lock(&shard.mutex);
+      const ShortLock::Holder lock(shard.mutex);
       for (const auto& activation : shard.abandoned) visit(activation);
     }
   }
@@ -131,25 +142,28 @@ class ActivationTable {
   // Implements GrainHost::Inject().
   void Inject(StepFault fault) {
     for (Shard& shard : shards_) {
-      absl::MutexLock lock(&shard.mutex);
-      for (auto& [key, entry] : shard.entries) {
-        if (fault == StepFault::kForgetActivation &&
-            entry.activation->state() != ActivationState::kActivating) {
-          // Leaked on purpose: the activation continues to run.
-          shard.Remove(key).activation.release();
-          return;
-        }
-        if (fault == StepFault::kLoseWaiting && entry.next != nullptr &&
-            !entry.next->messages.empty()) {
-          return entry.next->messages.pop_back();
-        }
-      }
+      const ShortLock::Holder lock(shard.mutex);
+      const Entry* first = nullptr;
+      shard.entries.ForEach([&](uint64_t, const Entry& entry) {
+        if (first == nullptr && IsProneTo(fault, entry)) first = &entry;
+      });
+      if (first == nullptr) continue;
+      if (fault == StepFault::kLoseWaiting) return first->waits->next.messages.pop_back();
+      // Leaked on purpose: the activation continues to run.
+      shard.Remove(shard.Find(first->activation->grain_id())).activation.release();
+      return;
     }
   }
 
  private:
-  // Shards use the top six bits of the hash, buckets the low ones.
-  static constexpr int kShardShift = 58;
+  static constexpr int kShardShift = 58;  // shards use the top six bits of the hash
+
+  static bool IsProneTo(StepFault fault, const Entry& entry) {
+    if (fault == StepFault::kForgetActivation)
+      return entry.activation->state() != ActivationState::kActivating;
+    return fault == StepFault::kLoseWaiting && entry.waits != nullptr &&
+           !entry.waits->next.messages.empty();
+  }
 
   std::array<Shard, 64> shards_;
 };

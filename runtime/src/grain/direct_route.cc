@@ -17,7 +17,7 @@ DirectRoute::~DirectRoute() {
 }
 
 bool DirectRoute::open() const {
-  if (to_.load(std::memory_order_relaxed) == nullptr) return false;
+  if (!has_target()) return false;
   if (services_.router().number() == 0) return true;
   const Worker* worker = Worker::Current();
   return worker != nullptr && !NeedsStamp(*worker);
@@ -45,6 +45,7 @@ bool DirectRoute::Passes(Activation& activation, const Worker& worker) const {
 }
 
 bool DirectRoute::Post(Envelope* envelope) {
+  if (!has_target()) return false;
   Worker* worker = Visitor();
   if (worker == nullptr || (envelope->flags & Envelope::kExtra) != 0) return false;
   if (NeedsStamp(*worker)) return false;
@@ -54,6 +55,7 @@ bool DirectRoute::Post(Envelope* envelope) {
 }
 
 bool DirectRoute::PostStamped(Envelope* envelope) {
+  if (!has_target()) return false;
   Worker* worker = Visitor();
   return worker != nullptr && Put(*worker, envelope);
 }

@@ -60,6 +60,7 @@ class DirectRoute {
   void Set(CellPtr<Activation> activation);
 
  private:
+  bool has_target() const { return to_.load(std::memory_order_relaxed) != nullptr; }
   // Returns the current worker if it may use the direct route, otherwise null.
   Worker* Visitor() const;
   // Returns true if messages sent by the current turn of `worker` need a stamp.

@@ -127,24 +127,24 @@ StatusOr<GrainHost::Entry*> GrainHost::Begin(Shard& shard, const GrainKey& key, 
   live_.Begun();
   NoteCaller(*kind);
   auto* activation = new Activation(this, &services_, kind, *key.id, epoch);
-  Entry& entry = shard.Insert(CellPtr<Activation>::Adopt(activation), key.hash);
-  services_.sender_epochs().Raise(*key.id, epoch);
+  Entry& entry = shard.Insert(key, CellPtr<Activation>::Adopt(activation));
+  services_.sender_epochs().Raise(key, epoch);
   activation->Begin(first);
   return &entry;
 }
 
-TellResult GrainHost::RouteLocal(const GrainId& id, RemoteMessage message,
+TellResult GrainHost::RouteLocal(const GrainKey& key, RemoteMessage message,
                                  DirectRoute& direct_route) {
+  const GrainId& id = *key.id;
   if (const GrainKind* stateless = services_.grain_kinds().FindStateless(id.kind)) [[unlikely]] {
     return pools_.Route(*stateless, id, std::move(message));
   }
-  const GrainKey key(id);
   Shard& shard = table_.ShardOf(key);
   for (;;) {
     CellPtr<Activation> activation;
     Status refused;
     {
-      absl::MutexLock lock(&shard.mutex);
+      const ShortLock::Holder lock(shard.mutex);
       Entry* entry = shard.Find(key);
       if (entry == nullptr) {
         // Queue the message first, so that an activation that fails at once answers it.
@@ -158,7 +158,7 @@ TellResult GrainHost::RouteLocal(const GrainId& id, RemoteMessage message,
         }
       } else if (entry->activation->state() != ActivationState::kDeactivating) {
         activation = entry->activation;
-      } else if (Next& next = entry->NextOf();
+      } else if (Next& next = entry->WaitsOf().next;
                  next.messages.size() >= WaitingMax(entry->activation->kind())) {
         refused = absl::ResourceExhaustedError(id.ToString() +
                                                ": too many messages wait for its next activation");
@@ -231,10 +231,9 @@ void GrainHost::RevokeDirect(const GrainId& id) {
   if (activation) activation->acceptance().SetDirectRouter(0);
 }
 
-CellPtr<Activation> GrainHost::Find(const GrainId& id) {
-  const GrainKey key(id);
+[[gnu::flatten]] CellPtr<Activation> GrainHost::Find(const GrainKey& key) {
   Shard& shard = table_.ShardOf(key);
-  absl::MutexLock lock(&shard.mutex);
+  const ShortLock::Holder lock(shard.mutex);
   Entry* entry = shard.Find(key);
   return entry == nullptr ? CellPtr<Activation>() : entry->activation;
 }
@@ -249,13 +248,13 @@ void GrainHost::Activate(const GrainId& id, const Epoch& epoch,
   Shard& shard = table_.ShardOf(key);
   StatusOr<ActivationInfo> answer = absl::UnknownError("");
   {
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     Entry* entry = shard.Find(key);
     if (entry == nullptr) {
-      if (const Epoch last = ended_.Highest(id); epoch <= last) {
+      if (const Epoch last = ended_.Highest(key); epoch <= last) {
         answer = StaleOrder(id, epoch, last);
       } else if (StatusOr<Entry*> begun = Begin(shard, key, epoch, {}); begun.ok()) {
-        (*begun)->waiting.push_back(std::move(done));
+        (*begun)->WaitsOf().starts.push_back(std::move(done));
         return;
       } else {
         answer = begun.status();
@@ -263,10 +262,10 @@ void GrainHost::Activate(const GrainId& id, const Epoch& epoch,
     } else if (entry->activation->state() == ActivationState::kActive) {
       answer = InfoOf(*entry->activation);
     } else if (entry->activation->state() == ActivationState::kActivating) {
-      entry->waiting.push_back(std::move(done));
+      entry->WaitsOf().starts.push_back(std::move(done));
       return;
     } else {
-      entry->NextOf().orders.push_back({epoch, std::move(done)});
+      entry->WaitsOf().next.orders.push_back({epoch, std::move(done)});
       return;
     }
   }
@@ -274,14 +273,16 @@ void GrainHost::Activate(const GrainId& id, const Epoch& epoch,
 }
 
 void GrainHost::OnActivated(Activation& activation) {
-  std::vector<ActivationTable::ActivateDone> waiting;
+  ActivationTable::Starts starts;
   {
     const GrainKey key(activation.grain_id());
     Shard& shard = table_.ShardOf(key);
-    absl::MutexLock lock(&shard.mutex);
-    if (Entry* entry = shard.Of(key, activation)) waiting = std::exchange(entry->waiting, {});
+    const ShortLock::Holder lock(shard.mutex);
+    // Nothing waits for a successor yet.
+    if (Entry* entry = shard.Of(key, activation); entry != nullptr && entry->waits != nullptr)
+      starts = std::move(std::exchange(entry->waits, nullptr)->starts);
   }
-  for (auto& done : waiting) done(InfoOf(activation));
+  for (auto& done : starts) done(InfoOf(activation));
 }
 
 void GrainHost::OnEnded(Activation& activation, ActivationEnd end) {
@@ -290,7 +291,7 @@ void GrainHost::OnEnded(Activation& activation, ActivationEnd end) {
     // Its successor has handled later messages.
     FailAll(std::move(end.unhandled), activation.FencedError(activation.Path()));
     Shard& shard = table_.ShardOf(GrainKey(activation.grain_id()));
-    absl::MutexLock lock(&shard.mutex);
+    const ShortLock::Holder lock(shard.mutex);
     std::erase_if(shard.abandoned, [&](const auto& other) { return other.get() == &activation; });
   }
   live_.Gone();
@@ -310,18 +311,20 @@ bool GrainHost::Replace(Activation& activation, ActivationEnd& end, bool abandon
                            phase_.load(std::memory_order_acquire) == Phase::kServing;
   if (end.refused_by_grain) end.why = AsRefusalOfProgram(std::move(end.why));
   if (interrupted) end.why = Stopping();
-  Next next;
+  ActivationTable::Waits waits;
+  Next& next = waits.next;
   Entry ended;
   Status not_begun;
   {
     Shard& shard = table_.ShardOf(key);
-    absl::MutexLock lock(&shard.mutex);
-    if (shard.Of(key, activation) == nullptr) return false;
-    ended = shard.Remove(key);
+    const ShortLock::Holder lock(shard.mutex);
+    Entry* const entry = shard.Of(key, activation);
+    if (entry == nullptr) return false;
+    ended = shard.Remove(entry);
     if (abandons) shard.abandoned.push_back(ended.activation);
     leaving_waits_.Remove(activation);
-    if (end.was_active) ended_.Raise(id, activation.epoch());
-    if (ended.next != nullptr) next = std::move(*ended.next);
+    if (end.was_active) ended_.Raise(key, activation.epoch());
+    if (ended.waits != nullptr) waits = std::move(*ended.waits);
     // If the activation failed to start, or the message is older than the system's stop, it fails.
     // The others are routed again, in order and before newer ones.
     if (end.was_active || end.gave_way || interrupted) {
@@ -361,7 +364,7 @@ bool GrainHost::Replace(Activation& activation, ActivationEnd& end, bool abandon
     for (Envelope* envelope : next.messages) router->RouteGrain(id, RemoteMessage(envelope));
   }
   // These come last, because they let the next activation begin with the messages that wait.
-  for (auto& done : ended.waiting) done(of_the_grain ? AsActivationOutcome(end.why) : end.why);
+  for (auto& done : waits.starts) done(of_the_grain ? AsActivationOutcome(end.why) : end.why);
   if (router && end.was_active) router->OnDeactivated(id, activation.epoch());
   return true;
 }
@@ -375,7 +378,7 @@ Status GrainHost::BeginNext(Shard& shard, const GrainKey& key, bool local, Next*
     epoch = NextLocalEpoch();
   } else if (phase_.load(std::memory_order_acquire) != Phase::kServing) {
     return Stopping();
-  } else if (const Epoch last = ended_.Highest(*key.id); epoch <= last) {
+  } else if (const Epoch last = ended_.Highest(key); epoch <= last) {
     return StaleOrder(*key.id, epoch, last);
   }
   std::vector<Envelope*> first;
@@ -386,7 +389,7 @@ Status GrainHost::BeginNext(Shard& shard, const GrainKey& key, bool local, Next*
     return begun.status();
   }
   for (auto& order : std::exchange(next->orders, {})) {
-    (*begun)->waiting.push_back(std::move(order.done));
+    (*begun)->WaitsOf().starts.push_back(std::move(order.done));
   }
   return absl::OkStatus();
 }

@@ -48,7 +48,7 @@ class GrainHost final : private ActivationOwner {
   // Delivers a message to a grain when no MessageRouter is installed. If the grain is not active,
   // activates it here under a new, higher local epoch. If it is active, sets `direct_route` to its
   // activation. Answers with NOT_FOUND if the kind is not hosted.
-  TellResult RouteLocal(const GrainId& id, RemoteMessage message, DirectRoute& direct_route);
+  TellResult RouteLocal(const GrainKey& key, RemoteMessage message, DirectRoute& direct_route);
 
   // The hazard pointers that protect activations while workers push messages to them.
   HazardPointers& hazard_pointers() { return hazard_pointers_; }
@@ -79,7 +79,8 @@ class GrainHost final : private ActivationOwner {
 
   // Returns the current activation. Returns null if there is none or if the kind has stateless
   // workers.
-  CellPtr<Activation> Find(const GrainId& id);
+  CellPtr<Activation> Find(const GrainKey& key);
+  ActivationTable& table() { return table_; }
   std::vector<CellPtr<Activation>> Current() const;
   // Returns all current activations, those of stateless workers, and abandoned ones that still run.
   std::vector<CellPtr<Activation>> Living() const;

@@ -64,7 +64,7 @@ void TrackForLocalReads(const ProxyCell& proxy, Envelope& message) {
 class IfActiveCell final : public ProxyCell {
  public:
   IfActiveCell(GrainServices& services, const WireTable* table, GrainId id)
-      : ProxyCell(services, table, StableHash(id, SeedOf(services))), id_(std::move(id)) {}
+      : ProxyCell(services, table, GrainIdHash()(id) ^ SeedOf(services)), id_(std::move(id)) {}
 
   std::string_view kind() const override { return id_.kind; }
   std::string Path() const override { return id_.ToString(); }
@@ -130,10 +130,11 @@ class GatheringCell final : public ProxyCell {
 
 }  // namespace
 
-GrainProxyCell::GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId id)
-    : ProxyCell(services, wire, StableHash(id, SeedOf(services))),
-      id_(std::move(id)),
-      valid_(id_.Validate()),
+GrainProxyCell::GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId&& id,
+                               size_t hash)
+    : ProxyCell(services, wire, hash ^ SeedOf(services)),
+      grain_(std::move(id), hash),
+      valid_(grain_.id.Validate()),
       direct_route_(services) {}
 
 TellResult GrainProxyCell::Post(Envelope* envelope) {
@@ -148,11 +149,11 @@ void GrainProxyCell::PostChain(MailboxNode* first, MailboxNode* last) {
 
 CellPtr<Cell> GrainProxyCell::Handler() {
   if (grains().stopped()) return {};
-  return CellPtr<Cell>::Adopt(grains().grain_host().Find(id_).release());
+  return CellPtr<Cell>::Adopt(grains().grain_host().Find(grain_.key()).release());
 }
 
 CellPtr<Cell> GrainProxyCell::IfActive() const {
-  return CellPtr<Cell>::Adopt(new IfActiveCell(grains(), wire(), id_));
+  return CellPtr<Cell>::Adopt(new IfActiveCell(grains(), wire(), grain_.id));
 }
 
 CellPtr<Cell> GrainProxyCell::Gathering(std::vector<GrainAsk>* asks) {
@@ -160,14 +161,14 @@ CellPtr<Cell> GrainProxyCell::Gathering(std::vector<GrainAsk>* asks) {
 }
 
 TellResult GrainProxyCell::Route(RemoteMessage message) {
-  if (!MayLeave(grains(), id_, valid_, message)) return TellResult::kUnreachable;
+  if (!MayLeave(grains(), grain_.id, valid_, message)) return TellResult::kUnreachable;
   // The message has its sender's stamp now.
   if (Envelope& ask = *message.get(); ask.is_ask() && ask.extra->sender.grain.kind.empty())
-    ExemptDelivery(grains().grain_kinds(), id_, ask);
+    ExemptDelivery(grains().grain_kinds(), grain_.id, ask);
   if (HasLocalReads()) [[unlikely]] {
     const Duration max_age = std::exchange(message.get()->extra->max_age, Duration::zero());
-    if (max_age > Duration::zero() && CheckAskers(*message.get(), id_).ok()) {
-      grains().NoteReadKind(id_.kind);
+    if (max_age > Duration::zero() && CheckAskers(*message.get(), grain_.id).ok()) {
+      grains().NoteReadKind(grain_.id.kind);
       if (grains().local_reads().Serve(*this, message, max_age)) return TellResult::kAccepted;
     }
     grains().local_reads().Track(id(), *message.get());
@@ -191,16 +192,16 @@ TellResult GrainProxyCell::Deliver(RemoteMessage message) {
     return TellResult::kStopped;
   }
   // Stateless workers are always local.
-  if (grains().grain_kinds().FindStateless(id_.kind) == nullptr) {
+  if (grains().grain_kinds().FindStateless(grain_.id.kind) == nullptr) {
     if (const RouterSlot::Use router = grains().router().Enter()) {
       if (is_fenced) FenceAtDelivery(message);
-      Status cycle = CheckAskers(*message.get(), id_);
-      if (cycle.ok()) return router->RouteGrain(id_, std::move(message));
+      Status cycle = CheckAskers(*message.get(), grain_.id);
+      if (cycle.ok()) return router->RouteGrain(grain_.id, std::move(message));
       std::move(message).Fail(std::move(cycle));
       return TellResult::kUnreachable;
     }
   }
-  return host.RouteLocal(id_, std::move(message), direct_route_);
+  return host.RouteLocal(grain_.key(), std::move(message), direct_route_);
 }
 
 }  // namespace quern::internal

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include <utility>
 #include "base/lazy.h"
 #include "grain/direct_route.h"
 #include "grain/services.h"
@@ -21,17 +22,19 @@ namespace quern::internal {
 
 class GrainProxyCell : public ProxyCell {
  public:
-  GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId id);
+  GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId id)
+      : GrainProxyCell(services, wire, std::move(id), GrainIdHash()(id)) {}
   TellResult Post(Envelope* envelope) override;
   bool TakesChains() const override { return direct_route_.open() && !HasLocalReads(); }
   void PostChain(MailboxNode* first, MailboxNode* last) override;
-  std::string_view kind() const override { return id_.kind; }
-  std::string Path() const override { return id_.ToString(); }
+  std::string_view kind() const override { return grain_.id.kind; }
+  std::string Path() const override { return grain_.id.ToString(); }
   std::string_view PathView() override {
     return path_.Get([this] { return Path(); });
   }
   CellPtr<Cell> Handler() override;
-  const GrainId& grain_id() const { return id_; }
+  const GrainId& grain_id() const { return grain_.id; }
+  KnownGrain* known_grain() override { return &grain_; }
   using ProxyCell::wire;
   DirectRoute& direct_route() { return direct_route_; }
   // Returns a proxy that never activates the grain.
@@ -42,12 +45,14 @@ class GrainProxyCell : public ProxyCell {
   TellResult Deliver(RemoteMessage message);
 
  private:
+  GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId&& id, size_t hash);
+
   // Returns true if LocalReads may keep replies of this grain, and so has to see each message.
-  bool HasLocalReads() const { return wire()->has_reads || grains().MayBeReadKind(id_.kind); }
+  bool HasLocalReads() const { return wire()->has_reads || grains().MayBeReadKind(grain_.id.kind); }
   TellResult Route(RemoteMessage message) override;
   GrainServices& grains() const { return static_cast<GrainServices&>(services()); }
 
-  const GrainId id_;
+  KnownGrain grain_;
   const Status valid_;
   DirectRoute direct_route_;
   Lazy<const std::string> path_;

@@ -110,8 +110,8 @@ void Shedder::Step(bool sheds_all, Time now) {
   do {
     ActivationTable::Shard& shard = table_.shards()[next_shard_];
     next_shard_ = (next_shard_ + 1) % table_.shards().size();
-    const absl::MutexLock lock(&shard.mutex);
-    for (const auto& [key, entry] : shard.entries) look_at(entry.activation);
+    const ShortLock::Holder lock(shard.mutex);
+    shard.ForEach(look_at);
   } while (next_shard_ != 0 && seen < kStepGrains);
   const size_t share = sheds_all ? kRoundShare / 2 : kRoundShare;
   size_t asked = AskOldest(restorable, share);

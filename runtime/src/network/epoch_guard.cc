@@ -1,8 +1,8 @@
 #include "network/epoch_guard.h"
 
 #include <algorithm>
-#include <iterator>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "quern/runtime/internal/foreign_epoch.h"
@@ -27,49 +27,58 @@ std::string AsIssued(Epoch epoch) {
 EpochGuard::EpochGuard(size_t grains_max)
     : shard_grains_max_(std::max<size_t>(1, grains_max / kShards)) {}
 
-Epoch EpochGuard::RaiseTo(const GrainId& id, const Epoch& epoch, bool is_heard,
+[[gnu::always_inline]] inline EpochGuard::Slot* EpochGuard::Shard::Find(const GrainKey& key) {
+  const std::vector<Entry>& all = entries;
+  return by_hash.Find(key.table_id(),
+                      [&](const Slot& slot) { return key.Names(all[slot.entry].id); });
+}
+
+EpochGuard::Slot& EpochGuard::Add(Shard& shard, const GrainKey& key) const {
+  constexpr size_t kCandidates = 8;
+  auto index = static_cast<uint32_t>(shard.entries.size());
+  if (index < shard_grains_max_) {
+    shard.entries.emplace_back();
+  } else {
+    const Slot* const oldest = shard.by_hash.LeastNear(
+        key.table_id(), kCandidates, [now = shard.uses](const Slot& a, const Slot& b) {
+          return now - a.used_at > now - b.used_at;
+        });
+    index = oldest->entry;
+    shard.by_hash.Erase(oldest);
+  }
+  Entry& entry = shard.entries[index];
+  Overwrite(key.id->kind, &entry.id.kind);
+  Overwrite(key.id->key, &entry.id.key);
+  entry.epochs = {};
+  return shard.by_hash.Add(key.table_id()) = {.entry = index};
+}
+
+Epoch EpochGuard::RaiseTo(const GrainKey& key, const Epoch& epoch, bool is_heard,
                           Hold& hold) ABSL_NO_THREAD_SAFETY_ANALYSIS {
-  Shard& shard = ShardOf(id);
-  hold.emplace(&shard.mutex);
-  if (!shard.by_use.empty()) {
-    const auto& [last, known] = shard.by_use.front();
-    if (known.highest == epoch && known.heard == epoch && IsSameText(last.key, id.key) &&
-        IsSameText(last.kind, id.kind))
-      return epoch;
+  Shard& shard = ShardOf(key);
+  hold.emplace(shard.mutex);
+  Slot* const found = shard.Find(key);
+  Slot& slot = found != nullptr ? *found : Add(shard, key);
+  slot.used_at = ++shard.uses;
+  Epochs& known = shard.entries[slot.entry].epochs;
+  if (IsSameBytes(known.highest, epoch) || known.highest < epoch) {
+    known.highest = epoch;
+    if (is_heard) known.heard = epoch;
   }
-  const auto found = shard.by_id.find(id);
-  if (found != shard.by_id.end()) {
-    shard.by_use.splice(shard.by_use.begin(), shard.by_use, *found);
-    Epochs& known = (*found)->second;
-    known.highest = std::max(known.highest, epoch);
-    if (is_heard && known.highest == epoch) known.heard = epoch;
-    return known.highest;
-  }
-  const Epochs first{epoch, is_heard ? epoch : Epoch()};
-  if (shard.by_id.size() < shard_grains_max_) {
-    shard.by_use.emplace_front(id, first);
-  } else {  // reuse the entry, because constant freeing and allocating would fragment the heap
-    const auto silent = std::prev(shard.by_use.end());
-    shard.by_id.erase(silent);
-    silent->first = id;
-    silent->second = first;
-    shard.by_use.splice(shard.by_use.begin(), shard.by_use, silent);
-  }
-  shard.by_id.insert(shard.by_use.begin());
-  return epoch;
+  return known.highest;
 }
 
-Epoch EpochGuard::HeardAbove(const GrainId& id, const Epoch& epoch,
+Epoch EpochGuard::HeardAbove(const GrainKey& key, const Epoch& epoch,
                              Hold& hold) ABSL_NO_THREAD_SAFETY_ANALYSIS {
-  Shard& shard = ShardOf(id);
-  hold.emplace(&shard.mutex);
-  const auto found = shard.by_id.find(id);
-  return found == shard.by_id.end() ? epoch : std::max(epoch, (*found)->second.heard);
+  Shard& shard = ShardOf(key);
+  hold.emplace(shard.mutex);
+  const Slot* const found = shard.Find(key);
+  return found == nullptr ? epoch : std::max(epoch, shard.entries[found->entry].epochs.heard);
 }
 
-bool EpochGuard::Raise(const GrainId& id, const Epoch& epoch) {
+bool EpochGuard::Raise(const GrainKey& key, const Epoch& epoch) {
   Hold hold;
-  return RaiseTo(id, epoch, /*is_heard=*/false, hold) == epoch;
+  return RaiseTo(key, epoch, /*is_heard=*/false, hold) == epoch;
 }
 
 Status EpochGuard::Check(const SenderStamp& from) {
@@ -91,46 +100,41 @@ Status EpochGuard::CheckAndHold(const SenderStamp& from, bool is_from_peer, Hold
       Reason::kStaleEpoch);
 }
 
-void EpochGuard::Clear() {
-  for (Shard& shard : shards_) {
-    absl::MutexLock lock(&shard.mutex);
-    shard.by_id.clear();
-    shard.by_use.clear();
+void EpochGuard::Shard::Keep(size_t count, absl::FunctionRef<bool(const Epochs&)> stays) {
+  const ShortLock::Holder lock(mutex);
+  std::vector<Entry> former = std::exchange(entries, {});
+  std::vector<std::pair<uint64_t, Slot>> kept;
+  by_hash.ForEach([&](uint64_t id, const Slot& slot) {
+    if (stays(former[slot.entry].epochs)) kept.emplace_back(id, slot);
+  });
+  std::ranges::sort(kept, {}, [now = uses](const auto& one) { return now - one.second.used_at; });
+  kept.resize(std::min(kept.size(), count));
+  by_hash.Clear();
+  for (const auto& [id, slot] : kept) {
+    by_hash.Add(id) = {static_cast<uint32_t>(entries.size()), slot.used_at};
+    // A copy, because a long key that lay between ended grains would keep a page of memory.
+    entries.push_back(former[slot.entry]);
   }
 }
 
 void EpochGuard::Shrink(size_t grains) {
-  for (Shard& shard : shards_) {
-    absl::MutexLock lock(&shard.mutex);
-    while (shard.by_use.size() > grains / kShards) {
-      shard.by_id.erase(std::prev(shard.by_use.end()));
-      shard.by_use.pop_back();
-    }
-    shard.by_id.rehash(0);
-  }
+  for (Shard& shard : shards_) shard.Keep(grains / kShards, [](const Epochs&) { return true; });
 }
 
-// An entry that lay between ended grains keeps a page of memory. The former entries are freed last, or the
-// copies of the next shard would take their places.
 void EpochGuard::Compact() {
-  constexpr Epoch kFirstOfClusters{.view_version = 1};
-  std::vector<Entries> former;
   for (Shard& shard : shards_) {
-    absl::MutexLock lock(&shard.mutex);
-    shard.by_id.clear();
-    former.emplace_back().swap(shard.by_use);
-    for (const Entry& entry : former.back()) {
-      if (entry.second.highest < kFirstOfClusters && entry.second.heard.IsZero()) continue;
-      shard.by_id.insert(shard.by_use.insert(shard.by_use.end(), entry));
-    }
+    shard.Keep(SIZE_MAX, [](const Epochs& epochs) {
+      constexpr Epoch kFirstOfClusters{.view_version = 1};
+      return epochs.highest >= kFirstOfClusters || !epochs.heard.IsZero();
+    });
   }
 }
 
-EpochGuard::Epochs EpochGuard::Find(const GrainId& id) const {
-  const Shard& shard = ShardOf(id);
-  absl::MutexLock lock(&shard.mutex);
-  const auto found = shard.by_id.find(id);
-  return found == shard.by_id.end() ? Epochs{} : (*found)->second;
+EpochGuard::Epochs EpochGuard::Find(const GrainKey& key) const {
+  Shard& shard = ShardOf(key);
+  const ShortLock::Holder lock(shard.mutex);
+  const Slot* const found = shard.Find(key);
+  return found == nullptr ? Epochs{} : shard.entries[found->entry].epochs;
 }
 
 }  // namespace quern::internal

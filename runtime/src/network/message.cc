@@ -204,6 +204,12 @@ Status internal::CheckEnumNames(const RemoteMessage& message, std::string_view b
   return named.ok() ? named : CannotStore("the message " + std::string(message.type_name()), named);
 }
 
+internal::KnownGrain* internal::KnownGrainOf(const RemoteMessage& message, const GrainId& target) {
+  const CellPtr<Cell>& proxy = Extra(message.get()).target;
+  KnownGrain* const known = proxy ? static_cast<ProxyCell&>(*proxy).known_grain() : nullptr;
+  return known != nullptr && &known->id == &target ? known : nullptr;
+}
+
 bool internal::AskerContinues(const RemoteMessage& message) {
   return (message.get()->flags & kAskerContinuesFlag) != 0;
 }

@@ -15,6 +15,7 @@
 #include "network/services.h"
 #include "network/spawn_note.h"
 #include "quern/runtime/internal/cell.h"
+#include "quern/runtime/internal/grain_key.h"
 #include "quern/runtime/internal/wire_table.h"
 #include "quern/runtime/network_port.h"
 
@@ -28,6 +29,8 @@ class ProxyCell : public Cell {
   // Returns the kind of the grain, or that by which the actor's node decodes messages.
   virtual std::string_view kind() const = 0;
   const WireTable* wire() const { return wire_; }
+  // Returns null unless this is the proxy behind the Ref of a grain.
+  virtual KnownGrain* known_grain() { return nullptr; }
 
  protected:
   ProxyCell(NetworkServices& services, const WireTable* wire, uint64_t hash);

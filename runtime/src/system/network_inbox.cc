@@ -8,6 +8,9 @@
 
 #include <xxhash.h>
 
+#include <absl/container/inlined_vector.h>
+
+#include "grain/grain_host.h"
 #include "memory/magazine.h"
 #include "network/sender_fence.h"
 #include "quern/runtime/internal/short_text.h"
@@ -41,6 +44,16 @@ class SystemInbox final : public NetworkInbox {
   }
   ~SystemInbox() override {
     if (BlockCache::OfThread() == &blocks_) BlockCache::SetOfThread(nullptr);
+  }
+
+  void Expect(std::span<const ExpectedGrains> messages) override {
+    ActivationTable& table = core_.grain_host().table();
+    absl::InlinedVector<GrainKey, 16> keys;
+    for (const auto& [receiver, sender] : messages) {
+      if (!receiver->kind.empty()) table.PrefetchEntry(keys.emplace_back(*receiver));
+      if (!sender->kind.empty()) core_.sender_epochs().Prefetch(*sender);
+    }
+    for (const GrainKey& key : keys) table.PrefetchActivation(key);
   }
 
   StatusOr<RemoteMessage> Decode(ArrivedMessage& message) override {

@@ -7,8 +7,8 @@
 //
 // An entry is a hint: a message that goes to the wrong member is refused there, and the grain is
 // located again. If a grain has two locations, the one with the higher epoch stays. The cache is
-// bounded: each shard evicts its least recently used entry. Thread-safe; a lookup holds one of 64
-// locks for one hash lookup.
+// bounded: each shard evicts one of its least recently used entries. Thread-safe; a lookup holds one
+// of 64 locks, and reads one cache line of the grain.
 //
 // A remote location to which tells were sent is retired instead of erased. Find() no longer returns
 // it, but its node may still forward those tells, which later messages must not overtake.
@@ -21,19 +21,21 @@
 #include <cstddef>
 #include <cstdint>
 #include <iosfwd>
-#include <list>
+#include <map>
 #include <memory>
 #include <optional>
-#include <unordered_map>
+#include <string>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/functional/function_ref.h>
-#include <absl/synchronization/mutex.h>
 
 #include "quern/cluster/limits.h"
 #include "quern/remoting/network.h"
 #include "quern/runtime/epoch.h"
 #include "quern/runtime/grain_id.h"
+#include "quern/runtime/internal/flat_table.h"
+#include "quern/runtime/internal/grain_key.h"
+#include "quern/runtime/internal/short_lock.h"
 
 namespace quern::cluster {
 
@@ -53,31 +55,36 @@ std::ostream& operator<<(std::ostream& out, const Location& location);
 
 class LocationCache {
  public:
+  using Key = quern::internal::GrainKey;
+
   // `capacity` is rounded up to a multiple of kLocationShards.
   explicit LocationCache(size_t capacity);
   LocationCache(const LocationCache&) = delete;
   LocationCache& operator=(const LocationCache&) = delete;
 
   // Returns the location and marks it as used. Thread-safe.
-  std::optional<Location> Find(const GrainId& id);
+  std::optional<Location> Find(const Key& key);
   // The same into `out`, whose memory is reused. Returns false if there is none.
-  bool Find(const GrainId& id, Location* out);
+  bool Find(const Key& key, Location* out);
   // The same; with `tells` it notes that a tell is sent there.
-  bool Find(const GrainId& id, Location* out, bool tells);
+  bool Find(const Key& key, Location* out, bool tells);
+
+  // Begins to load what a later Find() needs. Thread-safe.
+  void Prefetch(const Key& key) const { ShardOf(key).entries.Prefetch(key.table_id()); }
 
   // Adds or replaces the location, unless the cached one has a higher epoch. Thread-safe.
-  void Put(const GrainId& id, const Location& location);
-  void Put(const GrainId& id, const Location& location, bool told);
-  void PutRetired(const GrainId& id, const Location& location);
+  void Put(const Key& key, const Location& location);
+  void Put(const Key& key, const Location& location, bool told);
+  void PutRetired(const Key& key, const Location& location);
 
   // Returns the location even if it is retired. Thread-safe.
-  std::optional<Location> LastRoute(const GrainId& id) const;
+  std::optional<Location> LastRoute(const Key& key) const;
 
   // Removes the entry. Returns its location if that is remote and tells were sent there. Thread-safe.
-  std::optional<Location> TakeTold(const GrainId& id);
+  std::optional<Location> TakeTold(const Key& key);
 
   // Removes or retires the entry unless its epoch is higher than `epoch`. Thread-safe.
-  void Erase(const GrainId& id, const Epoch& epoch);
+  void Erase(const Key& key, const Epoch& epoch);
 
   // Removes all entries of a process that has left the view. Thread-safe.
   void EraseProcess(const remoting::ProcessId& process);
@@ -97,34 +104,57 @@ class LocationCache {
   size_t size() const;
 
  private:
-  struct Entry {
-    GrainId id;
-    Location location;
-    bool told = false;
-    bool retired = false;
-    uint32_t used_at = 0;  // the age of its shard
+  // What many entries have in common.
+  struct Group {
+    Epoch epoch;  // without its counter
+    remoting::ProcessId process{};
+    bool is_local = false;
+    std::string kind;
+    std::string address;
 
-    // Returns false if nothing needs the entry any more.
-    bool Retire() { return retired = told && !location.is_local; }
+    auto operator<=>(const Group&) const = default;
   };
-  using Order = std::list<Entry>;  // most recently used first
+  using Groups = std::map<Group, size_t>;  // with the number of entries
 
-  struct Shard {
-    mutable absl::Mutex mutex;
-    Order order ABSL_GUARDED_BY(mutex);
-    std::unordered_map<GrainId, Order::iterator, GrainIdHash> by_id ABSL_GUARDED_BY(mutex);
-    uint32_t age ABSL_GUARDED_BY(mutex) = 0;
+  // With its hash, it fills one cache line.
+  struct Entry {
+    std::string key;
+    Groups::iterator group{};
+    uint64_t counter = 0;
+    uint64_t used_at : 62 = 0;  // the `uses` of its shard
+    bool told : 1 = false;
+    bool retired : 1 = false;
+
+    Epoch epoch() const;
+    void CopyTo(Location* out) const;
+    Location location() const;
+    // Returns false if nothing needs the entry any more.
+    bool Retire() { return retired = told && !group->first.is_local; }
+  };
+
+  struct alignas(64) Shard {
+    Entry* Find(const Key& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
+    Groups::iterator Join(const std::string& kind, const Location& location)
+        ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
+    void Leave(Groups::iterator group) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
+    void Remove(const Entry* entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
+    // Removes the entries for which `stays` returns false. It may see an entry twice.
+    void Sift(absl::FunctionRef<bool(Entry&)> stays) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
+
+    quern::internal::ShortLock mutex;
+    uint64_t uses ABSL_GUARDED_BY(mutex) = 0;
+    quern::internal::FlatTable<Entry> entries;  // all but Prefetch() needs the mutex
+    Groups groups ABSL_GUARDED_BY(mutex);
+    std::array<uint64_t, kAgeMax> aged_at ABSL_GUARDED_BY(mutex) = {};  // `uses`, oldest first
     bool is_large ABSL_GUARDED_BY(mutex) = false;
   };
 
-  static size_t PlaceOf(const GrainId& id);
-  Shard& ShardOf(const GrainId& id) { return shards_[PlaceOf(id)]; }
-  void Put(Entry entry);
-  // Removes the entries for which `stays` returns false.
+  Shard& ShardOf(const Key& key) const { return shards_[(key.hash >> 48) % kLocationShards]; }
+  void Put(const Key& key, const Location& location, bool told, bool retired);
   void Sift(absl::FunctionRef<bool(Entry&)> stays);
 
   const size_t shard_capacity_;
-  std::array<Shard, kLocationShards> shards_;
+  mutable std::array<Shard, kLocationShards> shards_;
   std::atomic<int> large_shards_{0};
 };
 

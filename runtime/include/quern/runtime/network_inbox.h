@@ -35,12 +35,22 @@ struct ArrivedMessage {
   std::string_view layouts{};
 };
 
+// The grains that a message names. Those with an empty kind are none.
+struct ExpectedGrains {
+  const GrainId* receiver;
+  const GrainId* sender;
+};
+
 class NetworkInbox {
  public:
   // `port` is System::network_port().
   static std::unique_ptr<NetworkInbox> For(NetworkPort& port);
 
   virtual ~NetworkInbox() = default;
+
+  // Begins to load the memory that the next messages will need. Among many grains, each message would
+  // otherwise wait for several cache misses in a row.
+  virtual void Expect(std::span<const ExpectedGrains> messages) = 0;
 
   // Takes `credit` and `on_reply` out of the message unless it fails. A tell is then a dead letter.
   // The epoch of the sender is checked only when the message is delivered.

@@ -21,6 +21,9 @@ struct GroupedTell {
   Credit credit;
 };
 
+// So many messages are decoded before the first of them is delivered.
+inline constexpr size_t kReadAheadMax = 16;
+
 // Receives the user messages in place of the NetworkHandler.
 class LaneHandler {
  public:
@@ -32,6 +35,9 @@ class LaneHandler {
   // Acts as one such call per tell. `message` has their other fields, and neither headers nor a call chain.
   virtual void OnLaneTells(size_t reader, const NodeIdentity& from, UserMessage& message,
                            std::span<GroupedTell> tells) = 0;
+
+  // Shows the messages of the next calls of OnLaneMessage(), so that the memory of their receivers can be loaded.
+  virtual void OnLaneAhead(size_t /*reader*/, std::span<const UserMessage* const> /*messages*/) {}
 
   // Called on each of the Network's threads, which keeps the result until it ends.
   virtual std::shared_ptr<void> OnLaneThread() { return nullptr; }

@@ -4,6 +4,8 @@
 #ifndef QUERN_RUNTIME_INTERNAL_SHORT_TEXT_H_
 #define QUERN_RUNTIME_INTERNAL_SHORT_TEXT_H_
 
+#include <algorithm>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -77,6 +79,38 @@ template <typename T>
   static_assert(std::has_unique_object_representations_v<T>);
   return IsSameText({reinterpret_cast<const char*>(&a), sizeof a},
                     {reinterpret_cast<const char*>(&b), sizeof b});
+}
+
+template <typename Word>
+[[gnu::always_inline]] inline Word WordAt(const char* at) {
+  Word word;
+  std::memcpy(&word, at, sizeof word);
+  return word;
+}
+
+// Returns true if all bytes are printable ASCII. It looks at sixteen at a time, because the names of
+// each message are checked on both sides.
+inline bool IsPrintable(std::string_view text) {
+  using Bytes [[gnu::vector_size(16)]] = uint8_t;
+  using Halves [[gnu::vector_size(16)]] = uint64_t;
+  const auto outside = [](Halves bytes) {
+    return std::bit_cast<Halves>(std::bit_cast<Bytes>(bytes) - uint8_t{' '} > uint8_t{'~' - ' '});
+  };
+  const char* at = text.data();
+  const char* const end = at + text.size();
+  Halves found;
+  if (text.size() >= 16) {
+    found = outside(WordAt<Halves>(end - 16));
+    for (; at < end - 16; at += 16) found |= outside(WordAt<Halves>(at));
+  } else if (text.size() >= 8) {
+    found = outside(Halves{WordAt<uint64_t>(at), WordAt<uint64_t>(end - 8)});
+  } else if (text.size() >= 4) {
+    const uint64_t ends = uint64_t{WordAt<uint32_t>(at)} << 32 | WordAt<uint32_t>(end - 4);
+    found = outside(Halves{ends, ends});
+  } else {
+    return std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; });
+  }
+  return (found[0] | found[1]) == 0;
 }
 
 [[gnu::noinline]] inline void AssignText(std::string_view from, std::string* to) { *to = from; }
