@@ -219,11 +219,12 @@ class Activation final : public MailboxCell {
   Tenure tenure_;
   GrainObject object_;
   Deactivation deactivation_;
-  Idleness idleness_;
+  // The flag lies in the padding of idleness_, which keeps the whole within a size class of jemalloc.
+  [[no_unique_address]] Idleness idleness_;
+  bool wants_to_move_ = false;
   StoreTurn store_turn_;
   AcceptanceGate acceptance_;
 
-  bool wants_to_move_ = false;
   Lazy<const std::string> path_;
   std::unique_ptr<MailboxExtras> mailbox_extras_;
   std::unique_ptr<GrainLock> lock_;

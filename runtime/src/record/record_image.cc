@@ -25,10 +25,16 @@ size_t RecentBytesOf(const StoredPart& part) {
 
 }  // namespace
 
+RecordImage::Additions& RecordImage::additions() {
+  if (additions_ == nullptr) additions_ = std::make_unique<Additions>();
+  return *additions_;
+}
+
 void RecordImage::SetNewEvents(std::vector<StoredEvent> events, uint64_t delete_to) {
-  QUERN_DCHECK(events_.empty());
-  events_ = std::move(events);
-  delete_events_to_ = delete_to;
+  Additions& next = additions();
+  QUERN_DCHECK(next.events.empty());
+  next.events = std::move(events);
+  next.delete_events_to = delete_to;
 }
 
 // The time orders two erasures even if the record was deleted between them.
@@ -68,7 +74,7 @@ void RecordImage::EraseRow(const std::string& name, std::string key) {
 void RecordImage::EraseAllRows(const std::string& name) {
   const auto found = content_.parts.find(name);
   if (found == content_.parts.end()) return;
-  if (found->second.has_rows) sweeps_.push_back({name});
+  if (found->second.has_rows) additions().sweeps.push_back({name});
   found->second = {.head = std::move(found->second.head)};
 }
 
@@ -80,7 +86,7 @@ void RecordImage::ExpireRows(const std::string& name, WallTime now) {
     if (!part.has_rows || part.count <= kRowsPerSweep) return EraseAllRows(name);
     part.count -= kRowsPerSweep;
   }
-  if (part.has_rows) sweeps_.push_back({name, now});
+  if (part.has_rows) additions().sweeps.push_back({name, now});
 }
 
 RowPage RecordImage::WithRecentChanges(const RowRange& range, RowPage stored) const {
@@ -107,7 +113,8 @@ StatusOr<std::optional<RowWrite>> RecordImage::TakeRows() {
   std::erase_if(content_.parts, [](const auto& named) {
     return named.second.count == 0 && named.second.head.empty();
   });
-  RowWrite write{.sweeps = std::exchange(sweeps_, {})};
+  RowWrite write;
+  if (additions_ != nullptr) write.sweeps.swap(additions_->sweeps);
   bool has_rows = false;
   size_t inline_bytes = 0;
   for (auto& [name, part] : content_.parts) {
@@ -145,8 +152,10 @@ StatusOr<bool> RecordImage::TakeWrite(bool keeps_value, StateSnapshot& snapshot)
   snapshot =
       EncodeRecord(content_, keeps_value ? content_.value : std::exchange(content_.value, {}));
   if (!json_.empty()) snapshot.json = keeps_value ? json_ : std::exchange(json_, {});
-  snapshot.events.swap(events_);
-  snapshot.delete_events_to = std::exchange(delete_events_to_, 0);
+  if (additions_ != nullptr) {
+    snapshot.events.swap(additions_->events);
+    snapshot.delete_events_to = std::exchange(additions_->delete_events_to, 0);
+  }
   snapshot.rows = std::move(rows);
   if (keeps_rows_) snapshot.wake_at = content_.wake_at;
   return is_empty;

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -54,6 +55,14 @@ class RecordImage {
   StatusOr<bool> TakeWrite(bool keeps_value, StateSnapshot& snapshot);
 
  private:
+  // These go only into the next write. Most grains never have any.
+  struct Additions {
+    std::vector<StoredEvent> events;
+    uint64_t delete_events_to = 0;
+    std::vector<RowSweep> sweeps;
+  };
+
+  Additions& additions();
   // Returns the rows of the next write, and removes the parts that are empty.
   StatusOr<std::optional<RowWrite>> TakeRows();
 
@@ -61,9 +70,7 @@ class RecordImage {
   bool keeps_rows_ = false;
   bool scrubs_ = false;
   std::string json_;
-  std::vector<StoredEvent> events_;
-  uint64_t delete_events_to_ = 0;
-  std::vector<RowSweep> sweeps_;
+  std::unique_ptr<Additions> additions_;
 };
 
 }  // namespace quern::internal
