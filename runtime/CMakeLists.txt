@@ -368,6 +368,7 @@ quern_cc_library(
     src/inspection/inspector.cc
     src/mailbox/policy_mailbox.cc
     src/memory/fiber_stack.cc
+    src/memory/heap.cc
     src/memory/magazine.cc
     src/memory/process_memory.cc
     src/memory/reused_memory.cc

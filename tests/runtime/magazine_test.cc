@@ -51,7 +51,7 @@ TEST(MagazineTest, ADepotThatKeepsBurstsFreesOnlyWhatStaysUnused) {
   const auto give = [&](size_t magazines) {
     for (size_t i = 0; i < magazines; ++i) {
       Magazine full = depot.TakeEmpty();
-      full.Push(std::malloc(BlockBytes(0)));
+      full.Push(BlockFromHeap(0));
       depot.GiveEmpty(depot.TakeEmpty(0, full));
     }
   };
@@ -74,7 +74,7 @@ TEST(MagazineTest, TheDepotTrimsAfterABurstNotDuringIt) {
   const auto give = [&](size_t magazines) {
     for (size_t i = 0; i < magazines; ++i) {
       Magazine full = depot.TakeEmpty();
-      full.Push(std::malloc(BlockBytes(0)));
+      full.Push(BlockFromHeap(0));
       depot.GiveEmpty(depot.TakeEmpty(0, full));
     }
   };

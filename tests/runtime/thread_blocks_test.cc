@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "allocation_count.h"
+#include "memory/heap.h"
 #include "quern/runtime/limits.h"
 
 namespace quern {
@@ -21,7 +22,7 @@ constexpr uint8_t kClass = 3;
 
 Magazine NewMagazine(size_t count) {
   Magazine magazine = Magazine::Make(count);
-  for (size_t i = 0; i < count; ++i) magazine.Push(std::malloc(BlockBytes(kClass)));
+  for (size_t i = 0; i < count; ++i) magazine.Push(internal::BlockFromHeap(kClass));
   return magazine;
 }
 
@@ -35,7 +36,7 @@ TEST(ThreadBlocksTest, AThreadTakesAMagazineWhenItHasLessThanAnAskNeeds) {
 
     ThreadBlocks::Refill(depot);
     const size_t first = ThreadBlocks::Count(kClass);
-    while (ThreadBlocks::Count(kClass) > 1) std::free(ThreadBlocks::Allocate(kClass));
+    while (ThreadBlocks::Count(kClass) > 1) internal::TightFree(ThreadBlocks::Allocate(kClass));
     ThreadBlocks::Refill(depot);
 
     EXPECT_EQ(first, kMagazineEnvelopes);

@@ -1,11 +1,11 @@
 #include "actor/cell_slots.h"
 
-#include <cstdlib>
 #include <cstring>
 #include <utility>
 
 #include "actor/actor_node.h"
 #include "memory/blocks.h"
+#include "memory/heap.h"
 #include "quern/runtime/check.h"
 
 namespace quern::internal {
@@ -14,22 +14,24 @@ namespace {
 constexpr size_t kSlotsMin = 16;
 constexpr size_t kSlotsKept = 64;  // a table up to this size is kept when it becomes empty
 
-// Returns zeroed slots. A large table comes from calloc(), which does not touch its pages before
-// they are used.
+// Returns zeroed slots. The pages of a large table are not touched before they are used, and return
+// to the kernel as soon as the table is replaced.
 ActorNode** NewSlots(size_t capacity) {
   const size_t bytes = capacity * sizeof(ActorNode*);
   const uint8_t block_class = BlockClassFor(bytes);
   if (block_class != kUnpooledClass) {
     return static_cast<ActorNode**>(std::memset(AllocateBlock(bytes, block_class), 0, bytes));
   }
-  void* zeroed = std::calloc(capacity, sizeof(ActorNode*));
+  void* zeroed = TightAllocateZeroed(bytes);
   QUERN_CHECK(zeroed != nullptr);
   return static_cast<ActorNode**>(zeroed);
 }
 
 void FreeSlots(ActorNode** slots, size_t capacity) {
   if (slots == nullptr) return;
-  FreeBlockMemory(static_cast<void*>(slots), BlockClassFor(capacity * sizeof(ActorNode*)));
+  const uint8_t block_class = BlockClassFor(capacity * sizeof(ActorNode*));
+  if (block_class == kUnpooledClass) return TightFree(static_cast<void*>(slots));
+  FreeBlockMemory(static_cast<void*>(slots), block_class);
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "grain/memory_marks.h"
+#include "memory/heap.h"
 #include "memory/magazine.h"
 #include "quern/runtime/logger.h"
 #include "scheduler/scheduler.h"
@@ -120,8 +121,11 @@ Time MemoryBound::Look(Time now) {
 
 MemoryReading MemoryBound::Read() {
   const EvictionOptions& options = parts_.services.options().eviction;
-  if (options.memory_used == nullptr) return memory_.Read();
-  return {options.memory_used(), options.memory_max, "memory_max"};
+  if (options.memory_used != nullptr)
+    return {options.memory_used(), options.memory_max, "memory_max"};
+  // jemalloc keeps even large freed blocks for a moment. No grain must end because of those.
+  const MemoryReading reading = memory_.Read();
+  return reading.Reaches(kShedMark) && PurgeHeap() ? memory_.Read() : reading;
 }
 
 void MemoryBound::Stop() {

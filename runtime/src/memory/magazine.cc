@@ -1,6 +1,5 @@
 #include "memory/magazine.h"
 
-#include <malloc.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -9,6 +8,8 @@
 #include <memory>
 #include <new>
 #include <utility>
+
+#include "memory/heap.h"
 
 namespace quern::internal {
 namespace {
@@ -36,7 +37,7 @@ Magazine Magazine::Make(size_t room) {
 }
 
 void FreeAll(Magazine magazine) {
-  while (!magazine.empty()) std::free(magazine.Pop());
+  while (!magazine.empty()) TightFree(magazine.Pop());
   if (magazine.slots_ != nullptr) {
     std::free(static_cast<void*>(magazine.slots_ - Magazine::kAhead));
   }
@@ -100,7 +101,7 @@ Magazine MagazineDepot::TakeEmpty(uint8_t block_class, Magazine full) {
   } catch (const std::bad_alloc&) {
     FreeAll(empty);  // the blocks below make room
   }
-  while (!full.empty()) std::free(full.Pop());
+  while (!full.empty()) TightFree(full.Pop());
   freed_.fetch_add(1, std::memory_order_relaxed);
   return full;
 }
@@ -141,7 +142,7 @@ bool MagazineDepot::TrimAfterBurst() {
   const bool goes_on = std::exchange(freed_seen_, freed) != freed;
   if (goes_on || freed - freed_trimmed_ < kTrimMagazines) return false;
   freed_trimmed_ = freed;
-  malloc_trim(0);
+  TrimHeap();
   return true;
 }
 
@@ -149,6 +150,12 @@ void* MallocOrThrow(size_t bytes) {
   void* memory = std::malloc(bytes);
   if (memory == nullptr) throw std::bad_alloc();
   return memory;
+}
+
+void* BlockFromHeap(uint8_t block_class) {
+  void* block = TightAllocate(BlockBytes(block_class));
+  if (block == nullptr) throw std::bad_alloc();
+  return block;
 }
 
 constinit thread_local BlockCache* BlockCache::of_thread_ = nullptr;
@@ -184,11 +191,11 @@ void* BlockCache::NewBlock(uint8_t block_class) {
   new_bytes_ += BlockBytes(block_class);
   if (new_bytes_ >= kHeapStep) {
     new_bytes_ = 0;
-    void* volatile step = std::malloc(kHeapStep);
+    void* volatile step = TightAllocate(kHeapStep);
     if (step != nullptr) MapPages(step, kHeapStep);
-    std::free(step);
+    TightFree(step);
   }
-  return MallocOrThrow(BlockBytes(block_class));
+  return BlockFromHeap(block_class);
 }
 
 }  // namespace quern::internal

@@ -1,8 +1,10 @@
 // Memory for envelopes and other small blocks. Each worker has a pair of magazines per size class
 // and exchanges whole magazines through a depot (Bonwick and Adams, "Magazines and Vmem", 2001).
-// Every block comes from malloc, so any thread may free any block, and no order of destruction is
+// Every block comes from TightAllocate(), so any thread may free any block, and no order of destruction is
 // required. Under AddressSanitizer blocks go straight to malloc, so that it detects a use after
 // free.
+//
+// A block from a magazine costs a fraction of one from jemalloc, and it can be prefetched.
 //
 // A magazine is an array of addresses apart from the blocks, not a list through them. Blocks freed
 // by another worker are in that worker's cache, and following a list would wait for one cache miss
@@ -93,7 +95,7 @@ class MagazineDepot {
   // Frees the full magazines beyond kDepotMagazinesMax that were not needed since the last call (the
   // working set of Bonwick and Adams, 3.6).
   //
-  // Then returns memory to the kernel: calls malloc_trim() if at least kTrimMagazines
+  // Then returns memory to the kernel: calls TrimHeap() if at least kTrimMagazines
   // magazines were freed since the last trim and none since the last call. Without it glibc would
   // keep small blocks forever. Called periodically by one thread. Returns true if it trimmed.
   bool TrimAfterBurst();
@@ -164,6 +166,9 @@ class BlockCache {
 };
 
 void* MallocOrThrow(size_t bytes);
+
+// Returns a new block, which must end in a magazine or in TightFree().
+void* BlockFromHeap(uint8_t block_class);
 
 }  // namespace quern::internal
 

@@ -1,7 +1,6 @@
 #include "quern/runtime/internal/process_memory.h"
 
 #include <fcntl.h>
-#include <malloc.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -13,6 +12,7 @@
 #include <initializer_list>
 #include <optional>
 
+#include "memory/heap.h"
 #include "memory/page_size.h"
 #include "quern/runtime/internal/classic_stream.h"
 #include "threading/cgroups.h"
@@ -126,7 +126,7 @@ bool ReturnFreedMemory() {
   static constinit std::atomic<Steady::time_point> rests_until{};  // the process has one heap
   const Steady::time_point began = Steady::now();
   if (began < rests_until.load()) return false;
-  malloc_trim(0);
+  TrimHeap();
   const Steady::time_point ended = Steady::now();
   rests_until = ended + kRestPerTrim * (ended - began);
   return true;

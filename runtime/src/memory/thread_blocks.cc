@@ -1,7 +1,8 @@
 #include "memory/thread_blocks.h"
 
-#include <cstdlib>
 #include <utility>
+
+#include "memory/heap.h"
 
 namespace quern::internal {
 namespace {
@@ -34,12 +35,12 @@ void MakeRoom(Magazine* magazine) {
 
 void* ThreadBlocks::Allocate(uint8_t block_class) {
   Magazine& magazine = own_blocks.magazines[block_class];
-  return magazine.empty() ? MallocOrThrow(BlockBytes(block_class)) : magazine.Pop();
+  return magazine.empty() ? BlockFromHeap(block_class) : magazine.Pop();
 }
 
 void ThreadBlocks::Free(void* memory, uint8_t block_class) {
   Magazine& magazine = own_blocks.magazines[block_class];
-  if (own_blocks.ending || magazine.count() >= kMagazineEnvelopes) return std::free(memory);
+  if (own_blocks.ending || magazine.count() >= kMagazineEnvelopes) return TightFree(memory);
   MakeRoom(&magazine);
   magazine.Push(memory);
 }

@@ -6,6 +6,7 @@
 #include <absl/strings/str_cat.h>
 
 #include "base/short_name.h"
+#include "memory/heap.h"
 #include "quern/runtime/event_stream.h"
 #include "quern/runtime/lifecycle_events.h"
 #include "quern/runtime/logger.h"
@@ -74,6 +75,7 @@ void Watchdog::Look() {
   const size_t count = environment_->scheduler().worker_count();
   environment_->scheduler().KeepSpares(held < count ? 0 : static_cast<int>(held - count + 1));
   environment_->scheduler().depot().TrimAfterBurst();
+  DecayHeap();
   environment_->schedulers().offload_pool().ReportLongWait(now);
   LookAtStop(now);
   looks_.fetch_add(1, std::memory_order_release);

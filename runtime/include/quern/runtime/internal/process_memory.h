@@ -15,7 +15,7 @@ namespace quern::internal {
 
 size_t ResidentBytes();  // 0 without /proc
 
-// Calls malloc_trim(), without which glibc keeps freed small blocks. That locks the heap, so after each
+// Makes the allocator return its free pages to the kernel. That may lock the heap, so after each
 // call the function rests for some times as long. Returns false if it has done nothing for that reason.
 bool ReturnFreedMemory();
 
