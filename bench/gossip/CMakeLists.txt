@@ -5,7 +5,7 @@ endif()
 quern_cc_binary(
   NAME quern_gossip_sim
   SRCS costs.cc detection.cc experiment.cc main.cc spreading.cc
-  DEPS quern::gossip_testing absl::strings absl::str_format)
+  DEPS quern::gossip_testing quern::bench_harness absl::strings absl::str_format)
 if(QUERN_BUILD_TESTS)
   add_test(NAME gossip.targets COMMAND quern_gossip_sim --sizes 5,32 --scale 0.1 join cold_start host_lan crash leave idle)
   set_tests_properties(gossip.targets PROPERTIES LABELS unit TIMEOUT 300)

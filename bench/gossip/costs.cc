@@ -1,13 +1,12 @@
 // Traffic, CPU time and memory of one member.
 
-#include <malloc.h>
-
 #include <algorithm>
 #include <chrono>
 #include <ctime>
 #include <utility>
 
 #include "experiment.h"
+#include "quern/bench/process.h"
 #include "quern/runtime/check.h"
 
 namespace quern::bench {
@@ -36,11 +35,6 @@ Rates RunIdle(SimMembers& cluster, Duration length) {
     rates.bytes += static_cast<double>(sent.bytes) / member_seconds;
   }
   return rates;
-}
-
-double HeapBytes() {
-  const struct mallinfo2 info = mallinfo2();
-  return static_cast<double>(info.uordblks + info.hblkhd);
 }
 
 }  // namespace
@@ -100,11 +94,12 @@ void MeasureChurn(Experiment& experiment) {
 void MeasureMemory(Experiment& experiment) {
   for (const size_t size : experiment.sizes) {
     if (size < 100) continue;  // the fixed cost of a member would dominate
-    const double before = HeapBytes();
+    const int64_t before = HeapBytes();
     SimMembers cluster(experiment.seed);
     Form(cluster, size);
     experiment.Print({size, "bytes of heap per known member", 1,
-                      (HeapBytes() - before) / static_cast<double>(size * size), 2048});
+                      static_cast<double>(HeapBytes() - before) / static_cast<double>(size * size),
+                      2048});
   }
 }
 

@@ -1,5 +1,7 @@
 #include "allocations.h"
 
+#include <dlfcn.h>
+
 #include <atomic>
 #include <cerrno>
 #include <cstddef>
@@ -11,9 +13,11 @@ namespace {
 std::atomic<bool> g_counting = false;
 std::atomic<int64_t> g_allocations = 0;
 
-[[maybe_unused]] void* Counted(void* block) {
+template <auto kFunction, typename... Arguments>
+void* Counted(const char* name, Arguments... arguments) {
+  static const auto next = reinterpret_cast<decltype(kFunction)>(dlsym(RTLD_NEXT, name));
   if (g_counting.load(std::memory_order_relaxed)) ++g_allocations;
-  return block;
+  return next(arguments...);
 }
 
 }  // namespace
@@ -28,19 +32,19 @@ int64_t quern::bench::Allocations() {
 }
 
 #ifdef QUERN_COUNT_ALLOCATIONS
-// A program's own definitions take precedence over those of glibc, which exports second names.
+// A program's own definitions take precedence. These pass each call on to the allocator that the program
+// would have without them, which also provides free().
 // NOLINTBEGIN: the names are those of the C library
 extern "C" {
-void* __libc_malloc(size_t);
-void* __libc_calloc(size_t, size_t);
-void* __libc_realloc(void*, size_t);
-void* __libc_memalign(size_t, size_t);
-
-void* malloc(size_t bytes) noexcept { return Counted(__libc_malloc(bytes)); }
-void* calloc(size_t count, size_t bytes) noexcept { return Counted(__libc_calloc(count, bytes)); }
-void* realloc(void* old, size_t bytes) noexcept { return Counted(__libc_realloc(old, bytes)); }
+void* malloc(size_t bytes) noexcept { return Counted<malloc>("malloc", bytes); }
+// The runtime takes the blocks for its magazines from here.
+void* __libc_malloc(size_t bytes) { return Counted<__libc_malloc>("__libc_malloc", bytes); }
+void* calloc(size_t count, size_t bytes) noexcept {
+  return Counted<calloc>("calloc", count, bytes);
+}
+void* realloc(void* old, size_t bytes) noexcept { return Counted<realloc>("realloc", old, bytes); }
 void* memalign(size_t alignment, size_t bytes) noexcept {
-  return Counted(__libc_memalign(alignment, bytes));
+  return Counted<memalign>("memalign", alignment, bytes);
 }
 void* aligned_alloc(size_t alignment, size_t bytes) noexcept { return memalign(alignment, bytes); }
 int posix_memalign(void** block, size_t alignment, size_t bytes) noexcept {

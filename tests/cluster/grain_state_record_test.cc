@@ -1,18 +1,13 @@
 #include "control_plane/grain_state_record.h"
 
-#include <malloc.h>
-
 #include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
 
-namespace quern::cluster::grain_state_record_test {
+#include "../runtime/heap_bytes.h"
 
-size_t HeapBytes() {
-  const struct mallinfo2 heap = mallinfo2();
-  return heap.uordblks + heap.hblkhd;
-}
+namespace quern::cluster::grain_state_record_test {
 
 // A store remembers such a record for each grain that it has written, even after that has ended.
 TEST(GrainStateRecordTest, ARecordWithoutDataHoldsNoMemoryOfItsData) {

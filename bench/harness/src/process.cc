@@ -6,6 +6,12 @@
 
 #include <fstream>
 
+// Each is null unless the program has its allocator. A static program cannot have both.
+#pragma weak mallinfo2
+// NOLINTNEXTLINE(readability-identifier-naming): jemalloc's name
+extern "C" [[gnu::weak]] int mallctl(const char* name, void* old_value, size_t* old_bytes,
+                                     void* value, size_t bytes) noexcept;
+
 namespace quern::bench {
 
 int64_t ResidentBytes() {
@@ -22,8 +28,18 @@ int64_t ResidentBytesMax() {
 }
 
 int64_t HeapBytes() {
-  const struct mallinfo2 info = mallinfo2();
-  return static_cast<int64_t>(info.uordblks + info.hblkhd);
+  size_t bytes = 0;
+  if (mallctl != nullptr) {
+    uint64_t epoch = 1;  // writing it refreshes the statistics
+    size_t length = sizeof(bytes);
+    mallctl("epoch", nullptr, nullptr, &epoch, sizeof(epoch));
+    mallctl("stats.allocated", &bytes, &length, nullptr, 0);
+  }
+  if (mallinfo2 != nullptr) {
+    const struct mallinfo2 info = mallinfo2();
+    bytes += info.uordblks + info.hblkhd;
+  }
+  return static_cast<int64_t>(bytes);
 }
 
 }  // namespace quern::bench

@@ -1,11 +1,10 @@
-#include <malloc.h>
-
 #include <algorithm>
 #include <iostream>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../../runtime/heap_bytes.h"
 #include "../../runtime/test_size.h"
 #include "registry/authorship.h"
 #include "relay_world.h"
@@ -456,14 +455,14 @@ TEST(RelayScaleTest, TheTablesOfFiftyDatacentersStayBelowTwoMib) {
   std::vector<Cluster> clusters;
   for (int i = 0; i < 50; ++i) clusters.push_back(world.Start("dc-" + std::to_string(i), 3));
   world.time.RunFor(10s);
-  const size_t before = mallinfo2().uordblks;
+  const size_t before = HeapBytes();
   if (before == 0) GTEST_SKIP() << "the allocator does not report its use";
 
   for (int i = 3; i < 100; ++i) clusters[0].members.push_back(&world.NewNode("dc-0"));
   RelayWorld::Publish(clusters[0]);
   world.time.RunFor(4s);
 
-  const size_t per_node = (mallinfo2().uordblks - before) / 97;
+  const size_t per_node = (HeapBytes() - before) / 97;
   std::cout << "bytes per node, with its homes and its view: " << per_node << "\n";
   EXPECT_EQ(clusters[0][99].registry().All().size(), 50u);
   EXPECT_LE(per_node, 2u << 20);

@@ -1,8 +1,6 @@
 // Finished grains, names, locks and streams leave nothing behind in a cluster. QUERN_ORDERS=100000 runs
 // the storm of orders at full size.
 
-#include <malloc.h>
-
 #include <algorithm>
 #include <cstdlib>
 #include <iostream>
@@ -13,6 +11,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "../../../runtime/heap_bytes.h"
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/cluster/limits.h"
 #include "quern/cluster/v1/cluster.pb.h"
@@ -277,7 +276,7 @@ TEST_F(RetirementTest, ShortLivedOrdersApplyOnceUnderCrashesAndLeaveNothing) {
   const char* const wanted = std::getenv("QUERN_ORDERS");
   const int64_t orders = wanted != nullptr ? std::strtoll(wanted, nullptr, 10) : 3000;
   Start({KindOf<Order>({.idle_timeout = 2s}), KindOf<Warehouse>(), SchedulesKind()});
-  const size_t heap_before = mallinfo2().uordblks;
+  const size_t heap_before = HeapBytes();
   uint64_t digest = 0;
   const auto totals = [&] {
     return cluster().system(0).Grain<WarehouseApi>("main").Ask(Count{}).value_or(Totals());
@@ -301,7 +300,7 @@ TEST_F(RetirementTest, ShortLivedOrdersApplyOnceUnderCrashesAndLeaveNothing) {
   EXPECT_EQ(Operator(cluster()).List(Table::kState, "test.state.order").size(), 0);
   if (wanted == nullptr) return;
   std::cout << "records: " << states() << ", marks: " << totals().marks << ", heap: from "
-            << heap_before / 1024 << " to " << mallinfo2().uordblks / 1024 << " KiB\n";
+            << heap_before / 1024 << " to " << HeapBytes() / 1024 << " KiB\n";
 }
 
 }  // namespace quern::testing::retirement_test
