@@ -23,6 +23,9 @@ option(QUERN_BUILD_TOML "Configuration files (needs toml++)" ON)
 option(QUERN_BUILD_SQLITE "SQLite as a state store (needs libsqlite3)" ON)
 option(QUERN_BUILD_POSTGRES "PostgreSQL as a state store (needs libpq; left out if that is missing)" ON)
 option(QUERN_BUILD_FETCH "Fetch(), the HTTP client of handlers (needs libcurl; left out if that is missing)" ON)
+# jemalloc aborts on a kernel with larger pages than it was built for. Only x86-64 has a single page size.
+string(COMPARE EQUAL "${CMAKE_SYSTEM_PROCESSOR}" x86_64 quern_has_one_page_size)
+option(QUERN_JEMALLOC "Programs get jemalloc as their malloc (left out if that is missing)" ${quern_has_one_page_size})
 option(QUERN_UNITY "Compile the sources in a few large units, which is several times as fast" ON)
 option(QUERN_INSTALL "Install the libraries" ${PROJECT_IS_TOP_LEVEL})
 option(QUERN_STATIC "Link the benchmarks of one process so that they run anywhere (needs static libraries)" OFF)
@@ -34,6 +37,7 @@ include(dependencies)
 include(install)
 include(quern)
 include(fibers)
+include(jemalloc)
 
 # Each module uses only those before it (ARCHITECTURE.md).
 set(modules runtime/support runtime)

@@ -14,6 +14,7 @@ dependencies:
   - libboost-devel
   - libabseil
   - xxhash
+  - jemalloc
   # Clusters and the program quern
   - libprotobuf
   - openssl

@@ -1,4 +1,4 @@
-# How this project is compiled, alone or inside another one. Only QUERN_STACK_PROBES reaches the other one.
+# How this project is compiled, alone or inside another one. Of these settings, only QUERN_STACK_PROBES reaches the other one.
 include_guard(GLOBAL)
 
 set(CMAKE_CXX_EXTENSIONS OFF)

@@ -506,6 +506,8 @@ target_compile_options(quern_runtime INTERFACE $<INSTALL_INTERFACE:${stack_probe
 if(NOT QUERN_DEVELOPER)
   target_compile_options(quern_runtime INTERFACE $<BUILD_INTERFACE:${stack_probes}>)
 endif()
+quern_use_jemalloc(quern_runtime)
+set(QUERN_HAS_JEMALLOC ${QUERN_HAS_JEMALLOC} PARENT_SCOPE)
 add_subdirectory(testing)
 if(QUERN_BUILD_FUZZ)
   # The fuzzer is guided by the branches of the code under it.

@@ -69,6 +69,11 @@ def check_flags(build: Path) -> None:
         raise Failed(f"flags of Quern's own reach a program that links it: {shlex.join(strange)}")
 
 
+def check_without_jemalloc(file: Path) -> None:
+    if "libjemalloc" in run("readelf", "-d", file):
+        raise Failed(f"{file.name} must not link jemalloc")
+
+
 def use(name: str, *options: str) -> None:
     """Configures, builds and runs the outside project. Objects of an earlier run are reused."""
     build = WORK / name
@@ -77,6 +82,9 @@ def use(name: str, *options: str) -> None:
     run("cmake", "--build", build)
     if re.search("/include/boost/", run("ninja", "-C", build, "-t", "deps", "CMakeFiles/router.dir/failures.cc.o")):
         raise Failed("a header of Quern includes Boost: programs with another version of it would not compile")
+    for file in (build / "libask.so", build / "sanitized"):
+        if file.exists():
+            check_without_jemalloc(file)
     run("ctest", "--test-dir", build, "--output-on-failure", "--no-tests=error")
 
 
@@ -181,6 +189,35 @@ def pkg_config(build: Path) -> None:
         run(folder / "program")
 
 
+def allocator(build: Path) -> None:
+    """which links get jemalloc from pkg-config, and the opt-outs"""
+    install(build)
+    if not list(PREFIX.rglob("jemalloc.specs")):
+        print("        this build has no jemalloc: skipped")
+        return
+    folder = fresh("allocator")
+    path = {"PKG_CONFIG_PATH": ":".join(str(file.parent) for file in PREFIX.rglob("quern.pc"))}
+    compiler = shutil.which("c++") or "g++"
+
+    def flags(*options: str) -> list[str]:
+        return shlex.split(run("pkg-config", *options, "quern_runtime", env=path))
+
+    main_file, program = folder / "allocator.o", folder / "program"
+    run(compiler, "-c", OUTSIDE / "allocator.cc", "-o", main_file, *flags("--cflags"))
+    for malloc, options in (("libjemalloc", ()), ("libc.so", ("--define-variable=jemalloc=",))):
+        run(compiler, main_file, "-o", program, "-Wl,--as-needed", *flags("--libs", *options))
+        run(program, malloc)
+
+    (folder / "small.cc").write_text("#include <cstdlib>\nint main() { return std::malloc(1) == nullptr; }\n")
+    for option in ("-shared", "-fsanitize=address", "-fsanitize=thread"):
+        run(compiler, "-fPIC", option, folder / "small.cc", "-o", folder / option[1:], *flags("--libs"))
+        check_without_jemalloc(folder / option[1:])
+
+    configure(OUTSIDE, folder / "off", f"-DCMAKE_PREFIX_PATH={PREFIX}", "-DQUERN_PARTS=runtime;runtime_testing", "-DQUERN_JEMALLOC=OFF")
+    if "jemalloc" in run("ninja", "-C", folder / "off", "-t", "commands", "router").splitlines()[-1]:
+        raise Failed("a program gets jemalloc although QUERN_JEMALLOC is off")
+
+
 def deb(build: Path) -> None:
     """the Debian package, checked by lintian and unpacked"""
     folder = fresh("deb")
@@ -241,7 +278,7 @@ def fetch_content(_: Path) -> None:
 
 
 FROM_SOURCE = (boost, subdirectory, fetch_content)
-WAYS = (installed, components, gossip, channel, clang, pkg_config, deb, boost, subdirectory, fetch_content)
+WAYS = (installed, components, gossip, channel, clang, pkg_config, allocator, deb, boost, subdirectory, fetch_content)
 
 
 def own_build() -> Path:

@@ -35,4 +35,5 @@ if(QUERN_SANITIZE)
   target_compile_definitions(quern_remoting_io_test PRIVATE QUERN_SANITIZED)
 else()  # The count replaces malloc, and sanitizers bring their own.
   target_sources(quern_remoting_io_test PRIVATE io/io_allocation_test.cc ../runtime/allocation_count.cc)
+  set_target_properties(quern_remoting_io_test PROPERTIES QUERN_NO_JEMALLOC ON)
 endif()

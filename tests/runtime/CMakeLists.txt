@@ -47,8 +47,9 @@ quern_test_unit(quern_actor_test handlers any_actor_test.cc become_test.cc bridg
                 remote_router_test.cc router_test.cc stash_test.cc stop_token_test.cc throwing_callback_test.cc timer_messages_test.cc
                 timers_test.cc)
 quern_test_unit(quern_actor_test system crash_reporter_test.cc dead_letters_test.cc dump_test.cc event_stream_test.cc held_worker_test.cc
-                mailbox_census_test.cc metrics_test.cc offload_test.cc process_memory_test.cc shutdown_test.cc system_metrics_test.cc
-                system_test.cc tell_batcher_test.cc watchdog_test.cc)
+                heap_test.cc mailbox_census_test.cc metrics_test.cc offload_test.cc process_memory_test.cc shutdown_test.cc
+                system_metrics_test.cc system_test.cc tell_batcher_test.cc watchdog_test.cc)
+target_compile_definitions(quern_actor_test PRIVATE QUERN_HAS_JEMALLOC=$<AND:$<BOOL:${QUERN_HAS_JEMALLOC}>,$<CXX_COMPILER_ID:GNU>>)
 quern_test_unit(quern_actor_test steps fairness_test.cc grain_property_test.cc kit_test.cc probe_test.cc property_test.cc stealing_test.cc
                 step_system_test.cc)
 quern_test_unit(quern_actor_test support log_levels_test.cc tracing_test.cc support/backoff_test.cc support/bytes_test.cc
@@ -78,6 +79,7 @@ if(NOT QUERN_SANITIZE)
     NAME quern_runtime_allocation_test
     SRCS allocation_burst_test.cc allocation_count.cc allocation_test.cc grain_allocation_test.cc thread_blocks_test.cc
     SERIAL)
+  set_target_properties(quern_runtime_allocation_test PROPERTIES QUERN_NO_JEMALLOC ON)  # the count calls glibc's functions
   set(process_end process_end_test.cc)
 endif()
 quern_cc_binary(NAME quern_gdb_target SRCS gdb_target.cc DEPS quern::runtime quern::runtime_testing absl::strings absl::synchronization)

@@ -21,6 +21,4 @@ quern_cc_test(
   NAME quern_storm_test
   SRCS found_faults_test.cc oracles_test.cc service_storm_test.cc
   DEPS quern_storm
-  # A larger cache of glibc's malloc saves time.
-  ENVIRONMENT GLIBC_TUNABLES=glibc.malloc.tcache_count=8192
   TIMEOUT 600)

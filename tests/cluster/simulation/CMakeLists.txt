@@ -5,7 +5,5 @@ quern_cc_test(
   SRCS chaos_test.cc evidence_test.cc lost_lease_test.cc partition_test.cc peer_lease_bugs_test.cc peer_lease_test.cc planted_bugs_test.cc
        scenarios_test.cc store_recovery_test.cc
   DEPS quern::cluster_testing quern::control_plane_embedded quern::runtime_testing
-  # A larger cache of glibc's malloc saves a quarter of the time.
-  ENVIRONMENT GLIBC_TUNABLES=glibc.malloc.tcache_count=8192
   TIMEOUT 600)
 quern_cc_binary(NAME quern_simulation_run SRCS run.cc DEPS quern::cluster_testing)

@@ -42,6 +42,22 @@ if(HAS_ADDRESS_SANITIZER)
   add_test(NAME sanitized COMMAND sanitized)
 endif()
 
+# A program gets jemalloc if the machine has it, unless the program opts out.
+find_library(JEMALLOC jemalloc)
+set(default_malloc libc.so)
+if(JEMALLOC AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  set(default_malloc libjemalloc)
+endif()
+add_library(allocator OBJECT allocator.cc)
+target_link_libraries(allocator PUBLIC quern::runtime)
+foreach(program default_malloc system_malloc)
+  add_executable(${program})
+  target_link_libraries(${program} PRIVATE allocator)
+endforeach()
+set_target_properties(system_malloc PROPERTIES QUERN_NO_JEMALLOC ON)
+add_test(NAME default_malloc COMMAND default_malloc ${default_malloc})
+add_test(NAME system_malloc COMMAND system_malloc libc.so)
+
 # Quern as a part of a shared library.
 option(SHARED_LIBRARY "Quern was compiled with position-independent code" ON)
 if(SHARED_LIBRARY)
