@@ -1,6 +1,10 @@
-// A lock for short sections that never wait. Without contention it costs two atomic instructions.
+// A lock for short sections that never wait. Without contention it costs one atomic instruction.
 // A thread that finds it held spins for a moment, and then sleeps (Drepper, "Futexes are tricky",
 // mutex 2).
+//
+// Unlike there, Unlock() reads the word and then writes it, in two steps. A thread that marks itself as
+// a sleeper between them loses its wake-up. It therefore watches the word for a moment before it sleeps,
+// and its sleep has a timeout, which it needs only if the holder was preempted between the two steps.
 
 #ifndef QUERN_CHANNEL_SRC_WAIT_SPIN_LOCK_H_
 #define QUERN_CHANNEL_SRC_WAIT_SPIN_LOCK_H_
@@ -14,12 +18,21 @@ namespace quern::channel {
 
 class ABSL_LOCKABLE SpinLock {
  public:
-  void Lock() ABSL_EXCLUSIVE_LOCK_FUNCTION() {
-    if (!TryLock()) LockContended();
+  [[gnu::always_inline]] void Lock() ABSL_EXCLUSIVE_LOCK_FUNCTION() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    if (!TryLock()) [[unlikely]]
+      LockContended();
   }
-  void Unlock() ABSL_UNLOCK_FUNCTION() {
+  [[gnu::always_inline]] bool TryLock() ABSL_EXCLUSIVE_TRYLOCK_FUNCTION(true) {
+    uint32_t expected = kFree;
+    return state_.compare_exchange_strong(expected, kHeld, std::memory_order_acquire,
+                                          std::memory_order_relaxed);
+  }
+  [[gnu::always_inline]] void Unlock() ABSL_UNLOCK_FUNCTION() {
+    const bool has_sleepers = state_.load(std::memory_order_relaxed) == kHasSleepers;
     // Release pairs with the acquire of the next holder, which sees what this one has written.
-    if (state_.exchange(kFree, std::memory_order_release) == kHasSleepers) WakeOne();
+    state_.store(kFree, std::memory_order_release);
+    if (has_sleepers) [[unlikely]]
+      WakeOne();
   }
 
  private:
@@ -27,11 +40,6 @@ class ABSL_LOCKABLE SpinLock {
   static constexpr uint32_t kHeld = 1;
   static constexpr uint32_t kHasSleepers = 2;
 
-  bool TryLock() {
-    uint32_t expected = kFree;
-    return state_.compare_exchange_strong(expected, kHeld, std::memory_order_acquire,
-                                          std::memory_order_relaxed);
-  }
   void LockContended();
   void WakeOne();
 
