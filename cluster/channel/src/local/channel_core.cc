@@ -263,17 +263,8 @@ WaitEnd ChannelCore::Await(IntrusiveList<Place>& places, Time deadline,
   }
 }
 
-uint64_t ChannelCore::NextRandom() {
-  constexpr uint64_t kGamma = 0x9e3779b97f4a7c15;  // with this step, KeyWeight() is SplitMix64
-  random_ += kGamma;
-  return KeyWeight(random_, 0);
-}
-
-WaitEnd ParkOrWithdraw(ChannelCore& core, Waiting& waiting, Time deadline,
-                       absl::FunctionRef<void()> withdraw, bool cancellable) {
-  const WaitEnd end = waiting.parker().Park(deadline, cancellable);
-  if (end == WaitEnd::kWoken) return end;
-  if (const Locked locked(core); waiting.winner() == Waiting::kOpen) {
+WaitEnd ChannelCore::GiveUp(Waiting& waiting, WaitEnd end, absl::FunctionRef<void()> withdraw) {
+  if (const Locked locked(*this); waiting.winner() == Waiting::kOpen) {
     withdraw();
     return end;
   }

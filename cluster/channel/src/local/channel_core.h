@@ -25,6 +25,7 @@
 #include "local/loss_log.h"
 #include "local/returned_values.h"
 #include "local/roster.h"
+#include "local/seam.h"
 #include "local/send_queue.h"
 #include "quern/channel/stats.h"
 #include "wait/spin_lock.h"
@@ -69,7 +70,7 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   bool repeats() const { return repeats_.load(std::memory_order_relaxed); }
 
   // Completes a receive if that needs no wait.
-  bool TryTake(ReceiveEnd& end, ReceivePlace& place, Aftermath& after) {
+  [[gnu::always_inline]] bool TryTake(ReceiveEnd& end, ReceivePlace& place, Aftermath& after) {
     if (place.handle->id != 0) SettleBeforeReceive(end, *place.handle, after);
     if (place.handle->closed && end.handles > 0) return false;
     if (end.inbox.size() == 0) return TryMeet(end, place, after);
@@ -109,8 +110,16 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   WaitEnd Await(IntrusiveList<Place>& places, Time deadline, absl::FunctionRef<bool()> done,
                 bool cancellable = true);
 
-  // Returns the next number of a random stream. It needs the lock.
-  uint64_t NextRandom();
+  // Ends a wait that was not woken: see ParkOrWithdraw().
+  WaitEnd GiveUp(Waiting& waiting, WaitEnd end, absl::FunctionRef<void()> withdraw);
+
+  // Returns the next number of a random stream. It needs no lock: callers that race may get the same one.
+  uint64_t NextRandom() {
+    constexpr uint64_t kGamma = 0x9e3779b97f4a7c15;  // with this step, KeyWeight() is SplitMix64
+    const uint64_t state = random_.load(std::memory_order_relaxed) + kGamma;
+    random_.store(state, std::memory_order_relaxed);
+    return KeyWeight(state, 0);
+  }
 
  private:
   bool TryMeet(ReceiveEnd& end, ReceivePlace& place, Aftermath& after);
@@ -123,7 +132,7 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
   ReturnedValues returned_{identity_, roster_, queue_};
   uint64_t returned_in_vain_ = 0;  // values that still waited when the channel was shut
   std::vector<std::pair<Origin, int64_t>> tries_;  // the oldest first
-  uint64_t random_;
+  std::atomic<uint64_t> random_;
   std::atomic<bool> repeats_{false};  // the lock orders its store before the values of that sender
   std::atomic<uint64_t> lost_{0};
   LossLog loss_log_;
@@ -132,16 +141,32 @@ class ChannelCore : public std::enable_shared_from_this<ChannelCore> {
 // Holds the lock of a channel for a scope, and runs the aftermath when it has released it.
 class Locked : public Aftermath {
  public:
-  explicit Locked(ChannelCore& core) : holder_(core.lock()) {}
+  [[gnu::always_inline]] explicit Locked(ChannelCore& core) ABSL_NO_THREAD_SAFETY_ANALYSIS
+      : lock_(&core.lock()) {
+    lock_->Lock();
+  }
+  [[gnu::always_inline]] ~Locked() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    if (lock_ != nullptr) lock_->Unlock();
+  }
+
+  // Does the work of the destructor now, for a call that has queued itself and is about to wait.
+  void Release() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    std::exchange(lock_, nullptr)->Unlock();
+    Run();
+  }
 
  private:
-  const SpinLockHolder holder_;
+  SpinLock* lock_;  // null after Release()
 };
 
 // Parks a call that waits in one place. After a timeout or a cancellation it calls `withdraw` under
 // the lock, unless the other side has completed the call meanwhile; it then returns kWoken.
-WaitEnd ParkOrWithdraw(ChannelCore& core, Waiting& waiting, Time deadline,
-                       absl::FunctionRef<void()> withdraw, bool cancellable = true);
+template <typename Withdraw>
+WaitEnd ParkOrWithdraw(ChannelCore& core, Waiting& waiting, Time deadline, const Withdraw& withdraw,
+                       bool cancellable = true) {
+  const WaitEnd end = waiting.parker().Park(deadline, cancellable);
+  return end == WaitEnd::kWoken ? end : core.GiveUp(waiting, end, withdraw);
+}
 
 }  // namespace quern::channel
 

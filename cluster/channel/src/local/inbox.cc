@@ -24,6 +24,8 @@ void Inbox::PutBack(void* value, const ValueTag& tag, Aftermath& after) {
   WakeWatcher(after);
 }
 
+void Inbox::TakeWatcher(Aftermath& after) { after.Wake(std::exchange(watcher_, nullptr)); }
+
 void Inbox::NoteRoomForNetwork(bool has_senders, Aftermath& after) {
   if (has_senders && contended_) {
     networks_turn_ = !networks_turn_;

@@ -45,7 +45,7 @@ class Inbox {
 
   // Returns how many values senders of this process may put in now. For a rendezvous that is an upper
   // bound, because a Select that waits here may be decided elsewhere.
-  size_t room() const {
+  [[gnu::always_inline]] size_t room() const {
     const size_t free = Free();
     return free > kept_ ? free - kept_ : 0;
   }
@@ -53,7 +53,7 @@ class Inbox {
   bool certain() const { return capacity_ > 0 || !waiting_.front()->shared(); }
 
   // Moves a value to a waiting receive or into the buffer. Returns false if there is no room.
-  bool Put(void* value, const ValueTag& tag, Aftermath& after) {
+  [[gnu::always_inline]] bool Put(void* value, const ValueTag& tag, Aftermath& after) {
     if (!waiting_.empty() && HandOver(value, tag, after)) return true;
     if (ring_.size() >= capacity_) return false;
     ring_.Push(value, tag);
@@ -70,12 +70,12 @@ class Inbox {
   const NetworkWake& watcher() const { return watcher_; }
   void SetWatcher(NetworkWake watcher) { watcher_ = std::move(watcher); }
   void WakeWatcher(Aftermath& after) {
-    if (watcher_ != nullptr) after.Wake(std::exchange(watcher_, nullptr));
+    if (watcher_ != nullptr) TakeWatcher(after);
   }
   size_t waiting_receives() const { return waiting_.size() + (watcher_ != nullptr ? 1 : 0); }
 
   // Moves the oldest value of the buffer to `place`.
-  void Take(ReceivePlace& place) {
+  [[gnu::always_inline]] void Take(ReceivePlace& place) {
     ValueTag tag;
     ring_.Pop(place.slot, &tag);
     bytes_ -= tag.bytes;
@@ -126,6 +126,7 @@ class Inbox {
     place.ticket = tag.ticket;
     ++received_;
   }
+  void TakeWatcher(Aftermath& after);
   void NoteRoomForNetwork(bool has_senders, Aftermath& after);
 
   const ValueType& type_;

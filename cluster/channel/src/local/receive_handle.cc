@@ -7,29 +7,24 @@
 namespace quern::channel {
 namespace {
 
-[[gnu::noinline]] Status ReceiveSlowly(ReceiveEnd& end, ReceivePlace& place, Duration timeout,
-                                       Time deadline) {
+// Waits for a value after TryTake() has failed under `locked`. Returns OK without one if the call must
+// try again; `deadline` then includes the timeout.
+[[gnu::noinline]] Status ReceiveQueued(ReceiveEnd& end, ReceivePlace& place, Duration timeout,
+                                       Time& deadline, Locked& locked) {
   ChannelCore& core = *end.core;
   const Identity& identity = core.identity();
+  if (const auto reason = core.Ending(end, *place.handle)) return core.EndError(*reason);
   deadline = std::min(deadline, identity.context.DeadlineAfter(timeout));
-  while (!place.filled) {
-    Waiting waiting(identity.context, /*shared=*/false);
-    {
-      Locked locked(core);
-      place.waiting = nullptr;
-      if (core.TryTake(end, place, locked)) break;
-      if (const auto reason = core.Ending(end, *place.handle)) return core.EndError(*reason);
-      place.waiting = &waiting;
-      core.Enqueue(end, place, locked);
-    }
-    const WaitEnd ended =
-        ParkOrWithdraw(core, waiting, deadline, [&] { end.inbox.waiting().Remove(place); });
-    if (ended == WaitEnd::kCancelled) return CancelledWait();
-    if (ended == WaitEnd::kTimedOut) {
-      return identity.Error(absl::StatusCode::kDeadlineExceeded, "no value has come in time");
-    }
-  }
-  return absl::OkStatus();
+  Waiting waiting(identity.context, /*shared=*/false);
+  place.waiting = &waiting;
+  core.Enqueue(end, place, locked);
+  locked.Release();
+  const WaitEnd ended =
+      ParkOrWithdraw(core, waiting, deadline, [&] { end.inbox.waiting().Remove(place); });
+  place.waiting = nullptr;
+  if (ended == WaitEnd::kWoken) return absl::OkStatus();
+  if (ended == WaitEnd::kCancelled) return CancelledWait();
+  return identity.Error(absl::StatusCode::kDeadlineExceeded, "no value has come in time");
 }
 
 // Returns a failure for which the program has given no error. It must count as a try of a durable
@@ -72,15 +67,17 @@ ReceiveHandle::ReceiveHandle(const ReceiveHandle& other) : end_(other.end_) {
 Status ReceiveHandle::Receive(void* slot, Origin* origin, Duration timeout, Time deadline) const {
   if (end_ == nullptr) return absl::OutOfRangeError("receive: the Receiver is empty");
   if (Status saved = AwaitSaves(); !saved.ok()) return saved;  // this acknowledges the last value
+  ReceiveEnd& end = *end_;
+  ChannelCore& core = *end.core;
   ReceivePlace place(&state_, slot);
-  if (end_->inbox.capacity() > 0) {
-    Locked locked(*end_->core);
-    end_->core->TryTake(*end_, place, locked);
-  }
-  if (!place.filled) {
-    if (Status status = ReceiveSlowly(*end_, place, timeout, deadline); !status.ok()) return status;
-  }
-  if (place.ticket != 0) NoteTaken(*end_, state_, place.ticket);
+  do {
+    Locked locked(core);
+    if (core.TryTake(end, place, locked)) [[likely]]
+      break;
+    Status status = ReceiveQueued(end, place, timeout, deadline, locked);
+    if (!status.ok()) return status;
+  } while (!place.filled);
+  if (place.ticket != 0) NoteTaken(end, state_, place.ticket);
   if (origin != nullptr) *origin = place.origin;
   return absl::OkStatus();
 }

@@ -45,7 +45,7 @@ class Roster {
   const CloseReason* Ending(const ReceiveEnd& end) const;
 
   // Returns the index of the receiver that takes a value now, or kNone. Not for broadcasts.
-  size_t Choose(const SendEnd& end, uint64_t key_hash) const {
+  [[gnu::always_inline]] size_t Choose(const SendEnd& end, uint64_t key_hash) const {
     if (receivers_.size() != 1) return ChooseAmongMany(end, key_hash);
     return receivers_.front()->inbox.room() > 0 ? 0 : kNone;
   }

@@ -15,7 +15,7 @@ Receipt WithoutRoom(ChannelCore& core, const SendEnd& end) {
                                        heard ? "the receivers are full" : "there is no receiver")});
 }
 
-Receipt TooLate(ChannelCore& core) {
+[[gnu::cold]] Receipt TooLate(ChannelCore& core) {
   const Locked locked(core);
   return core.queue().Conclude(
       {.outcome = SendOutcome::kExpired,
@@ -23,7 +23,7 @@ Receipt TooLate(ChannelCore& core) {
                                        "the value was not sent: its deadline has passed")});
 }
 
-Receipt NotSaved(ChannelCore& core, Status why) {
+[[gnu::cold]] Receipt NotSaved(ChannelCore& core, Status why) {
   const Locked locked(core);
   return core.queue().Conclude({.outcome = SendOutcome::kRejected, .status = std::move(why)});
 }
@@ -96,31 +96,36 @@ std::optional<Receipt> SendPacked(ChannelCore& core, const SendPlace& send) {
   return AwaitParcel(core, *std::move(parcel));
 }
 
-// Waits with the value on the stack. Returns nothing if the call must begin again.
-std::optional<Receipt> SendWaiting(ChannelCore& core, const SendPlace& send) {
-  SendEnd& end = *send.end;
+// Queues a send that has found no room under `locked`, and waits with the value on the stack. Leaves
+// `place.result` empty if the call must begin again.
+void AwaitRoom(ChannelCore& core, SendCallPlace& place, Locked& locked) {
   Waiting waiting(core.identity().context, /*shared=*/false);
-  SendCallPlace place{send};
-  {
-    Locked locked(core);
-    if (end.packs()) return std::nullopt;
-    if (std::optional<Receipt> receipt = core.TrySend(place, Duration::max(), locked))
-      return receipt;
-    place.waiting = &waiting;
-    core.queue().Enqueue(place);
-  }
+  place.waiting = &waiting;
+  core.queue().Enqueue(place);
+  locked.Release();
   bool heard = false;
-  const WaitEnd ended = ParkOrWithdraw(core, waiting, send.deadline, [&] {
+  const WaitEnd ended = ParkOrWithdraw(core, waiting, place.deadline, [&] {
     core.queue().Withdraw(place);
     heard = !core.roster().receivers().empty();
   });
-  if (ended == WaitEnd::kWoken) {
-    if (place.parcel != nullptr) return AwaitParcel(core, std::move(place.parcel));
-    return std::move(place.result);
+  place.waiting = nullptr;
+  if (ended == WaitEnd::kWoken) [[likely]] {
+    if (place.parcel != nullptr) place.result = AwaitParcel(core, std::move(place.parcel));
+    return;
   }
   Verdict verdict = ended == WaitEnd::kTimedOut ? core.identity().Expired(heard) : Cancelled();
-  const Locked locked(core);
-  return core.queue().Conclude(std::move(verdict));
+  const Locked again(core);
+  place.result = core.queue().Conclude(std::move(verdict));
+}
+
+// Sends the value of an end that does not pack. Returns nothing if the call must begin again.
+std::optional<Receipt> SendWaiting(ChannelCore& core, const SendPlace& send) {
+  SendCallPlace place{send};
+  Locked locked(core);
+  if (send.end->packs()) return std::nullopt;
+  if (std::optional<Receipt> receipt = core.TrySend(place, Duration::max(), locked)) return receipt;
+  AwaitRoom(core, place, locked);
+  return std::move(place.result);
 }
 
 [[gnu::noinline]] Receipt SendSlowly(SendPlace send, Duration timeout, bool waits) {
@@ -136,6 +141,17 @@ std::optional<Receipt> SendWaiting(ChannelCore& core, const SendPlace& send) {
         send.end->packs() ? SendPacked(core, send) : SendWaiting(core, send);
     if (receipt.has_value()) return *std::move(receipt);
   }
+}
+
+// Continues a send of an open end that does not pack, and has found no room under `locked`.
+[[gnu::noinline]] Receipt SendQueued(const SendPlace& send, Duration timeout, Locked& locked) {
+  ChannelCore& core = *send.end->core;
+  SendCallPlace place{send};
+  place.deadline = std::min(send.deadline, core.identity().context.DeadlineAfter(timeout));
+  AwaitRoom(core, place, locked);
+  if (place.result.has_value()) return *std::move(place.result);
+  return SendSlowly({{}, send.end, send.handle, send.value, send.key_hash, place.deadline},
+                    Duration::max(), /*waits=*/true);
 }
 
 [[gnu::cold]] Receipt EmptyHandle() {
@@ -167,9 +183,12 @@ Receipt SendHandle::Send(void* value, const SendCall& call, bool waits) const {
   const uint64_t key_hash = end.options.choice == ReceiverChoice::kByKey ? HashOfKey(call.key) : 0;
   if (!end.remote()) {
     Locked locked(core);
-    if (!state_.closed && !core.roster().shut() &&
-        core.queue().TryDirect(end, value, key_hash, locked)) {
-      return core.queue().Accepted();
+    if (!state_.closed && !core.roster().shut()) [[likely]] {
+      if (core.queue().TryDirect(end, value, key_hash, locked)) [[likely]]
+        return core.queue().Accepted();
+      if (waits && !end.packs() && core.roster().Refusal(end) == nullptr) {
+        return SendQueued({{}, &end, &state_, value, key_hash, deadline}, timeout, locked);
+      }
     }
   }
   return SendSlowly({{}, &end, &state_, value, key_hash, deadline}, timeout, waits);

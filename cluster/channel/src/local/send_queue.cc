@@ -131,7 +131,7 @@ void SendQueue::PumpWaiting(Aftermath& after) {
       Dispatch(static_cast<SendCallPlace&>(place), after);
     }
   }
-  WakeSelects(after);
+  if (!selects_.empty()) WakeSelects(after);
 }
 
 void SendQueue::Dispatch(SendCallPlace& call, Aftermath& after) {
@@ -148,7 +148,7 @@ void SendQueue::Dispatch(SendCallPlace& call, Aftermath& after) {
     queue_.Remove(call);
     call.Claim();
   }
-  call.result = Accepted();
+  call.result.emplace(Accepted());
   after.Wake(call);
 }
 

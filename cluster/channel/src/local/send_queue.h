@@ -37,10 +37,14 @@ class SendQueue {
     ++counts_[static_cast<size_t>(verdict.outcome)];
     return Receipt(std::move(verdict));
   }
-  Receipt Accepted() { return Conclude({.node = node_}); }
+  [[gnu::always_inline]] Receipt Accepted() {
+    ++counts_[static_cast<size_t>(SendOutcome::kAccepted)];
+    return Receipt(node_);
+  }
 
   // Moves a value to a receiver of this process if one has room for it.
-  bool TryDirect(SendEnd& end, void* value, uint64_t key_hash, Aftermath& after) {
+  [[gnu::always_inline]] bool TryDirect(SendEnd& end, void* value, uint64_t key_hash,
+                                        Aftermath& after) {
     if (end.remote() || end.broadcasts()) return false;
     if (!Put(end, value, key_hash, end.sequence + 1, after)) return false;
     ++end.sequence;
@@ -72,7 +76,9 @@ class SendQueue {
     if (!empty()) PumpWaiting(after);
   }
   // Tells the Selects that wait for room that a rendezvous has some.
-  void NoteWaitingReceive(Aftermath& after) { WakeSelects(after); }
+  void NoteWaitingReceive(Aftermath& after) {
+    if (!selects_.empty()) WakeSelects(after);
+  }
   // Looks at all values again, after an end has opened or closed or has changed its route.
   void Review(Aftermath& after);
   // Ends the parcels whose deadline has passed.
@@ -87,7 +93,8 @@ class SendQueue {
   void GiveBack(std::shared_ptr<Parcel> parcel, Aftermath& after);
 
  private:
-  bool Put(SendEnd& end, void* value, uint64_t key_hash, uint64_t sequence, Aftermath& after) {
+  [[gnu::always_inline]] bool Put(SendEnd& end, void* value, uint64_t key_hash, uint64_t sequence,
+                                  Aftermath& after) {
     for (;;) {
       const size_t index = roster_.Choose(end, key_hash);
       if (index == Roster::kNone) return false;

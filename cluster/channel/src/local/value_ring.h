@@ -63,7 +63,7 @@ class ValueRing {
   }
 
   // Moves `value` to the back.
-  void Push(void* value, const ValueTag& tag) {
+  [[gnu::always_inline]] void Push(void* value, const ValueTag& tag) {
     if (size_ == slots_) Grow();
     const size_t index = (first_ + size_++) & (slots_ - 1);
     type_.move(At(index), value);
@@ -80,7 +80,7 @@ class ValueRing {
   }
 
   // Moves the first value into the uninitialised `slot`.
-  void Pop(void* slot, ValueTag* tag) {
+  [[gnu::always_inline]] void Pop(void* slot, ValueTag* tag) {
     void* const value = At(first_);
     type_.move(slot, value);
     type_.destroy(value);

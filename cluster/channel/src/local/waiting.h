@@ -11,7 +11,6 @@
 #include <functional>
 #include <memory>
 #include <utility>
-#include <vector>
 
 #include "wait/intrusive_list.h"
 #include "wait/parker.h"
@@ -68,9 +67,7 @@ using NetworkWake = std::shared_ptr<const std::function<void()>>;
 class Aftermath {
  public:
   Aftermath() = default;
-  ~Aftermath() {
-    if (first_ != nullptr || !wakes_.empty()) Run();
-  }
+  [[gnu::always_inline]] ~Aftermath() { Run(); }
   Aftermath(const Aftermath&) = delete;
   Aftermath& operator=(const Aftermath&) = delete;
 
@@ -87,22 +84,31 @@ class Aftermath {
   }
 
   void Wake(const NetworkWake& wake) {
-    if (wake != nullptr) wakes_.push_back(wake);
+    if (wake != nullptr) Add(wake);
   }
 
   // Keeps an object until the lock is released, because its destructor may run code of the program.
-  void Keep(std::shared_ptr<void> object) { kept_.push_back(std::move(object)); }
+  void Keep(std::shared_ptr<void> object);
+
+ protected:
+  // Does the work now. No lock may be held.
+  [[gnu::always_inline]] void Run() {
+    if (first_ != nullptr) UnparkAll();
+    if (rare_ != nullptr) [[unlikely]]
+      RunRare();
+  }
 
  private:
-  void Run() {
-    while (first_ != nullptr) std::exchange(first_, first_->next_woken_)->parker_.Unpark();
-    for (const NetworkWake& wake : wakes_) (*wake)();
-  }
+  struct Rare;  // the work that a message within one process seldom has
+
+  void Add(const NetworkWake& wake);
+  Rare& rare();
+  void UnparkAll();
+  void RunRare();
 
   Waiting* first_ = nullptr;
   Waiting* last_ = nullptr;
-  std::vector<NetworkWake> wakes_;
-  std::vector<std::shared_ptr<void>> kept_;
+  Rare* rare_ = nullptr;  // owned; RunRare() deletes it
 };
 
 }  // namespace quern::channel

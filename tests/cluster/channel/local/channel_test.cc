@@ -250,6 +250,21 @@ TEST_F(SelectTest, EachReadyCaseHasTheSameChance) {
   EXPECT_EQ(roomy.size(), chosen[2]);
 }
 
+// The second case of a channel finds it locked by the first, as if another thread held the lock.
+TEST_F(SelectTest, ALockedChannelHasTheSameChance) {
+  const Channel<int> roomy(10'000);
+  const Channel<int> other(10'000);
+  std::array<int, 3> chosen{};
+
+  for (int i = 0; i < 6000; ++i) {
+    ++chosen.at(Select(OnReceive(roomy), OnSend(roomy, i), OnSend(other, i)).value());
+    roomy.TryReceive();
+  }
+
+  const auto half = ::testing::AllOf(::testing::Gt(2850), ::testing::Lt(3150));
+  EXPECT_THAT(chosen, ElementsAre(0, half, half));
+}
+
 TEST_F(SelectTest, OnlyTheChosenCaseTakesOrSendsAValue) {
   const Channel<int> first;
   const Channel<int> second;

@@ -14,6 +14,7 @@
 #include "quern/channel/select.h"
 #include "quern/testing/fake_clock.h"
 #include "wait/event_count.h"
+#include "wait/spin_lock.h"
 
 namespace quern {
 namespace {
@@ -86,6 +87,25 @@ TEST(ChannelThreadsTest, SelectsThatRaceWithTimeoutsLoseNothing) {
   ExpectEachOnce(received);
 }
 
+TEST(ChannelThreadsTest, OtherwiseIsNotChosenWhileAValueMovesBetweenTheChannels) {
+  const std::array<Channel<int>, 2> channels{Channel<int>(2), Channel<int>(2)};
+  channels[1].Send(0);
+  // One of the channels always has a value, except for the one that the Select has taken.
+  const std::jthread mover([&](const std::stop_token& stop) {
+    for (size_t to = 0; !stop.stop_requested(); to = 1 - to) {
+      channels[to].Send(0);
+      channels[1 - to].Receive().IgnoreError();
+    }
+  });
+
+  for (int i = 0; i < 10 * kEach; ++i) {
+    const size_t index =
+        Select(OnReceive(channels[0]), OnReceive(channels[1]), Otherwise()).value();
+    ASSERT_LT(index, 2);
+    channels[index].Send(0);
+  }
+}
+
 TEST(ChannelThreadsTest, AThreadFollowsTheClockOfItsHub) {
   testing::FakeClock clock;
   Channels hub({.clock = &clock});
@@ -106,6 +126,24 @@ TEST(ChannelThreadsTest, TheStopOfTheHubEndsTheWaitsOfThreads) {
   while (hub.Stats().channels[1].waiting_sends == 0) std::this_thread::yield();
 
   hub.Stop();
+}
+
+TEST(SpinLockTest, ThreadsThatSpinOrSleepExcludeEachOther) {
+  channel::SpinLock lock;
+  int count = 0;
+  const auto add = [&] {
+    for (int i = 0; i < kEach; ++i) {
+      const channel::SpinLockHolder holder(lock);
+      const int before = count;
+      if (i % 64 == 0) std::this_thread::yield();  // the others go to sleep
+      count = before + 1;
+    }
+  };
+
+  std::array<std::jthread, 3> threads{std::jthread(add), std::jthread(add), std::jthread(add)};
+  for (std::jthread& thread : threads) thread.join();
+
+  EXPECT_EQ(count, 3 * kEach);
 }
 
 TEST(EventCountTest, NoNotificationIsLost) {

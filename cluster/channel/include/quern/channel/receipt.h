@@ -53,6 +53,7 @@ class Receipt {
  public:
   // For channels themselves.
   explicit Receipt(channel::Verdict verdict) : verdict_(std::move(verdict)) {}
+  explicit Receipt(const channel::NodeName& accepted_by) : verdict_{.node = accepted_by} {}
   explicit Receipt(std::shared_ptr<channel::Parcel> parcel)
       : verdict_{.outcome = SendOutcome::kPending}, parcel_(std::move(parcel)) {}
 
