@@ -414,6 +414,7 @@ quern_cc_library(
     src/scheduler/runner_pool.cc
     src/scheduler/scheduler.cc
     src/scheduler/schedulers.cc
+    src/scheduler/spinning_waiter.cc
     src/scheduler/stalled_worker_monitor.cc
     src/scheduler/step_driver.cc
     src/scheduler/tell_batcher.cc

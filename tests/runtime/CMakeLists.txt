@@ -22,7 +22,7 @@ quern_test_unit(quern_runtime_test scheduler scheduler/admission_test.cc schedul
                 scheduler/exception_state_test.cc scheduler/fiber_stack_test.cc scheduler/handoff_slot_test.cc scheduler/idle_stack_test.cc
                 scheduler/idle_workers_test.cc scheduler/injection_queue_test.cc scheduler/lock_holder_test.cc scheduler/long_sleep_test.cc
                 scheduler/parker_test.cc scheduler/poll_schedule_test.cc scheduler/quiet_signal_test.cc scheduler/ready_fibers_test.cc
-                scheduler/run_queue_test.cc scheduler/runner_pool_test.cc scheduler/spin_limit_test.cc
+                scheduler/run_queue_test.cc scheduler/runner_pool_test.cc scheduler/spin_limit_test.cc scheduler/spinning_waiter_test.cc
                 scheduler/stalled_worker_monitor_test.cc scheduler/steal_backoff_test.cc scheduler/stop_limit_test.cc
                 scheduler/worker_clock_test.cc scheduler/worker_inbox_test.cc scheduler/worker_waker_test.cc)
 # The depths that it tests are those of optimised programs.

@@ -32,6 +32,8 @@ void IdleLoop::Run(const std::chrono::steady_clock::time_point& limit) {
   WakeBatch::FlushThread();
   SetIdle(true);
   LookForWork(limit);
+  fiber_pauses_ = 0;
+  fiber_spins_ = 0;
   worker_.scheduler().monitor().ForwardRequest();
   SetIdle(false);
 }
@@ -136,6 +138,25 @@ Runnable* IdleLoop::SpinForCell() {
   return cell != nullptr || !worker_.turn_loop().Poll() ? cell : worker_.queue().Pop();
 }
 
+int IdleLoop::BeginFiberSpin() {
+  constexpr int kPausesMax = 128;  // meanwhile, other threads take this worker for a busy one
+  if (spin_limit_.pauses() == 0 || fiber_spins_ >= kFiberSpinsMax || !serving_) return 0;
+  if (worker_.scheduler().step_driver() != nullptr || worker_.runners().crowded()) return 0;
+  worker_.tells().End();  // the fiber may wait for the answer to one of them
+  if (!worker_.queue().empty() || !worker_.fibers().empty() || HasOutsideWork()) return 0;
+  WakeBatch::FlushThread();
+  if (FlushIo() || !MaySpin()) return 0;
+  ++fiber_spins_;
+  return std::min(kPausesMax, spin_limit_.pauses());
+}
+
+void IdleLoop::EndFiberSpin(int pauses, bool woken) {
+  fiber_pauses_ = woken ? 0 : pauses;
+  if (!woken) return;
+  spin_limit_.Found(spin_limit_.pauses());
+  worker_.counts().Beat();  // for the watchdog, this was a wait
+}
+
 // One spinning worker is enough for all. After a message to another node, a short spin would end
 // before the answer, and only keep the core from the I/O thread that has to send it.
 bool IdleLoop::MaySpin() const {
@@ -157,9 +178,10 @@ bool IdleLoop::Spin() {
   }
   spin_began_.reset();
   const int pauses = spin_limit_.pauses();
+  const int left = pauses - std::exchange(fiber_pauses_, 0);
   int spins = 0;
   bool found = false;
-  for (; spins < pauses && !found; ++spins) {
+  for (; spins < left && !found; ++spins) {
     if (spins == kLong) spin_began_ = worker_.ReadClock();
     support::CpuPause();
     found = HasOutsideWork();

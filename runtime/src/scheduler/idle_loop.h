@@ -72,6 +72,9 @@ class StealBackoff {
 
 class IdleLoop {
  public:
+  // After so many spins of fibers, Run() must come first. It fires timers and steals work.
+  static constexpr int kFiberSpinsMax = 32;
+
   IdleLoop(Worker& worker, int spin_pauses_max) : worker_(worker), spin_limit_(spin_pauses_max) {}
 
   // Waits until there is something to run, or until `limit`, which the fiber library sets.
@@ -80,6 +83,10 @@ class IdleLoop {
   // microsecond; a runner that spins for it saves a switch of fibers and a reading of the clock.
   // Returns null if none came.
   Runnable* SpinForCell();
+  // Enclose the spin of a fiber that is about to wait (SpinningWaiter). The first returns how many pauses
+  // it may last; after 0, the second is not called. The next spin of the idle loop is that much shorter.
+  int BeginFiberSpin();
+  void EndFiberSpin(int pauses, bool woken);
 
   // Returns true if a fiber can run now: a woken one, or an idle runner for a cell.
   bool HasReadyFiber() const;
@@ -129,6 +136,8 @@ class IdleLoop {
   std::optional<Time> spin_began_;  // start of the last spin, if it was long
   StealBackoff steal_backoff_;
   std::atomic<uint64_t> stolen_{0};
+  int fiber_pauses_ = 0;  // that the last fiber has spun before it was suspended
+  int fiber_spins_ = 0;   // that have begun since the idle loop last ran
 };
 
 }  // namespace quern::internal

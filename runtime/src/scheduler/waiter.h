@@ -59,6 +59,8 @@ class Waiter : private InboxItem, private TimerNode {
 
   // Returns whether Wake() has been called. On a plain thread only.
   bool woken_thread() const;
+  // Returns whether Wake() has reached the worker. On a fiber only.
+  bool woken_fiber() const { return woken_; }
 
   // Cancels a turn together with what it waits for. For a FiberGroup and for limits; call it on the
   // turn's worker.

@@ -11,6 +11,7 @@
 #include "scheduler/environment.h"
 #include "scheduler/output_gate.h"
 #include "scheduler/scheduler.h"
+#include "scheduler/spinning_waiter.h"
 #include "scheduler/step_driver.h"
 #include "scheduler/waiter.h"
 #include "scheduler/worker.h"
@@ -20,13 +21,14 @@ namespace {
 
 using End = RuntimeWaits::End;
 
-static_assert(sizeof(Waiter) <= sizeof(WaiterMemory) && alignof(Waiter) <= alignof(WaiterMemory));
+static_assert(sizeof(SpinningWaiter) <= sizeof(WaiterMemory) &&
+              alignof(SpinningWaiter) <= alignof(WaiterMemory));
 static_assert(static_cast<End>(Waiter::Outcome::kWoken) == End::kWoken &&
               static_cast<End>(Waiter::Outcome::kTimedOut) == End::kTimedOut &&
               static_cast<End>(Waiter::Outcome::kCancelled) == End::kCancelled);
 
-Waiter& WaiterIn(WaiterMemory& memory) {
-  return *std::launder(reinterpret_cast<Waiter*>(memory.bytes));
+SpinningWaiter& WaiterIn(WaiterMemory& memory) {
+  return *std::launder(reinterpret_cast<SpinningWaiter*>(memory.bytes));
 }
 
 Scheduler& SchedulerOfCaller() {
@@ -57,11 +59,11 @@ constexpr RuntimeWaits Table(bool on_fiber) {
           .now = [] { return SchedulerOfCaller().clock().Now(); },
           .construct =
               [](WaiterMemory& memory) {
-                new (memory.bytes) Waiter(&SchedulerOfCaller().environment());
+                new (memory.bytes) SpinningWaiter(&SchedulerOfCaller().environment());
               },
           .wait =
-              [](WaiterMemory& memory, Time deadline, bool cancellable) {
-                return static_cast<End>(WaiterIn(memory).Wait(deadline, cancellable));
+              [](WaiterMemory& memory, Time deadline, bool cancellable, size_t slack) {
+                return static_cast<End>(WaiterIn(memory).Wait(deadline, cancellable, slack));
               },
           .wake = [](WaiterMemory& memory) { WaiterIn(memory).Wake(); },
           .destroy = [](WaiterMemory& memory) { std::destroy_at(&WaiterIn(memory)); },

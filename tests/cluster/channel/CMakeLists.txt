@@ -11,8 +11,8 @@ quern_cc_binary(NAME quern_channel_storm SRCS wire/storm_main.cc DEPS quern_chan
 # Channels and topics in one process and in virtual time.
 quern_cc_test(
   NAME quern_channel_test
-  SRCS local/channel_test.cc local/hub_test.cc local/losses_test.cc local/system_test.cc local/threads_test.cc wire/frames_test.cc
-       wire/wire_faults_test.cc wire/wire_test.cc ../../../cluster/channel/fuzz/wire_fuzz.cc ../../examples/channels_test.cc
+  SRCS local/channel_test.cc local/hub_test.cc local/losses_test.cc local/system_test.cc local/threads_test.cc local/workers_test.cc
+       wire/frames_test.cc wire/wire_faults_test.cc wire/wire_test.cc ../../../cluster/channel/fuzz/wire_fuzz.cc ../../examples/channels_test.cc
   DEPS quern_channel_storms quern::channel_actors quern::channel_wire_proto quern::topic_proto quern::runtime_testing absl::btree
        absl::flat_hash_set absl::synchronization)
 quern_test_unit(quern_channel_test topic topic/bridge_test.cc topic/durable_test.cc topic/durable_topic_test.cc topic/failed_jobs_test.cc

@@ -163,8 +163,8 @@ class Locked : public Aftermath {
 // the lock, unless the other side has completed the call meanwhile; it then returns kWoken.
 template <typename Withdraw>
 WaitEnd ParkOrWithdraw(ChannelCore& core, Waiting& waiting, Time deadline, const Withdraw& withdraw,
-                       bool cancellable = true) {
-  const WaitEnd end = waiting.parker().Park(deadline, cancellable);
+                       bool cancellable = true, size_t slack = 0) {
+  const WaitEnd end = waiting.parker().Park(deadline, cancellable, slack);
   return end == WaitEnd::kWoken ? end : core.GiveUp(waiting, end, withdraw);
 }
 

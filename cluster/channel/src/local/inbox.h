@@ -74,11 +74,17 @@ class Inbox {
   }
   size_t waiting_receives() const { return waiting_.size() + (watcher_ != nullptr ? 1 : 0); }
 
+  // Returns the slack (Parker::Park) of a receive that is about to wait. If values have passed through the
+  // buffer since the last wait, a sender works ahead, and may as well fill it. Otherwise each value is
+  // awaited, like a reply, and there is no slack.
+  size_t TakeSlack() { return std::exchange(was_used_, false) ? capacity_ : 0; }
+
   // Moves the oldest value of the buffer to `place`.
   [[gnu::always_inline]] void Take(ReceivePlace& place) {
     ValueTag tag;
     ring_.Pop(place.slot, &tag);
     bytes_ -= tag.bytes;
+    was_used_ = true;
     Fill(place, tag);
   }
 
@@ -144,6 +150,7 @@ class Inbox {
   size_t grown_ = 0;       // room since it last looked
   bool contended_ = false;
   bool networks_turn_ = false;
+  bool was_used_ = false;         // the buffer, since TakeSlack()
   std::vector<Handled> handled_;  // at most the tickets that the network has given out
   bool was_bound_ = false;
   bool awaits_demand_ = false;  // no receive has found the buffer empty since TakeDemand()

@@ -18,9 +18,11 @@ namespace {
   Waiting waiting(identity.context, /*shared=*/false);
   place.waiting = &waiting;
   core.Enqueue(end, place, locked);
+  const size_t slack = end.inbox.TakeSlack();
   locked.Release();
+  const auto withdraw = [&] { end.inbox.waiting().Remove(place); };
   const WaitEnd ended =
-      ParkOrWithdraw(core, waiting, deadline, [&] { end.inbox.waiting().Remove(place); });
+      ParkOrWithdraw(core, waiting, deadline, withdraw, /*cancellable=*/true, slack);
   place.waiting = nullptr;
   if (ended == WaitEnd::kWoken) return absl::OkStatus();
   if (ended == WaitEnd::kCancelled) return CancelledWait();

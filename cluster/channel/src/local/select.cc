@@ -122,12 +122,16 @@ class QueuedSelect {
   const CaseSpecs cases_;
   Waiting waiting_;
   Time deadline_;
+  size_t slack_ = 0;
   absl::FixedArray<Entry, kInlineCases> entries_;
 };
 
 QueuedSelect::QueuedSelect(CaseSpecs cases, const WaitContext& context, Time deadline,
                            Aftermath& after)
-    : cases_(cases), waiting_(context, /*shared=*/true), deadline_(deadline), entries_(cases.size()) {
+    : cases_(cases),
+      waiting_(context, /*shared=*/true),
+      deadline_(deadline),
+      entries_(cases.size()) {
   // The receives come first, so that they never wake a send of this same Select.
   for (size_t i = 0; i < cases_.size(); ++i) {
     const CaseSpec& spec = cases_[i];
@@ -135,6 +139,7 @@ QueuedSelect::QueuedSelect(CaseSpecs cases, const WaitContext& context, Time dea
     auto& place = entries_[i].place.emplace<ReceivePlace>(&spec.receiver->state(), spec.object);
     static_cast<Place&>(place) = {{}, &waiting_, i};
     CoreOf(spec)->Enqueue(*spec.receiver->end(), place, after);
+    slack_ = std::max(slack_, spec.receiver->end()->inbox.TakeSlack());
   }
   for (size_t i = 0; i < cases_.size(); ++i) {
     const CaseSpec& spec = cases_[i];
@@ -156,7 +161,7 @@ WaitEnd QueuedSelect::Await() {
         *static_cast<std::stop_token*>(spec.object), EndWait{&waiting_}));
   }
   Parker& parker = waiting_.parker();
-  const WaitEnd ended = parker.Park(deadline_);
+  const WaitEnd ended = parker.Park(deadline_, /*cancellable=*/true, slack_);
   if (ended != WaitEnd::kWoken && !waiting_.Claim(Waiting::kNoCase)) parker.AwaitUnpark();
   // The call is decided, so the other channels only drop its places, and need not be locked together.
   // The winner's channel has removed that place before it has woken the call.
@@ -210,8 +215,8 @@ class Selection {
   const CaseSpecs cases_;
   Selected& selected_;
   absl::FixedArray<size_t, kInlineCases> order_;
-  uint64_t ticket_ = 0;  // of the value that Poll() has received
-  Time began_ = kNever;  // the first reading of the clock, which precedes the first wait
+  uint64_t ticket_ = 0;     // of the value that Poll() has received
+  Time began_ = kNever;     // the first reading of the clock, which precedes the first wait
   bool cancelled_ = false;  // the last wait; a case that is ready still wins
 };
 
@@ -248,9 +253,8 @@ class Selection {
   if (cases_.empty()) return;
   ChannelCore* first = nullptr;
   for (size_t i = 0; first == nullptr && i < cases_.size(); ++i) first = CoreOf(cases_[i]);
-  uint64_t random = first != nullptr
-                        ? first->NextRandom()
-                        : KeyWeight(Context().Now().time_since_epoch().count(), 0);
+  uint64_t random = first != nullptr ? first->NextRandom()
+                                     : KeyWeight(Context().Now().time_since_epoch().count(), 0);
   size_t* const order = order_.data();
   order[0] = 0;
   for (size_t i = 1; i < cases_.size(); ++i) {
@@ -305,7 +309,7 @@ bool Selection::TryOther(const CaseSpec& spec, Aftermath& after) {
 
 // Returns the context of the first channel that has a clock, or else of the last one.
 const WaitContext& Selection::Context() const {
-  static const WaitContext& of_caller = *new WaitContext;
+  static const WaitContext& of_caller = *new WaitContext;  // never destroyed
   const WaitContext* context = &of_caller;
   for (size_t i = 0; context->clock == nullptr && i < cases_.size(); ++i) {
     if (const ChannelCore* core = CoreOf(cases_[i])) context = &core->identity().context;

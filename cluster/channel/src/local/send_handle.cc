@@ -102,12 +102,17 @@ void AwaitRoom(ChannelCore& core, SendCallPlace& place, Locked& locked) {
   Waiting waiting(core.identity().context, /*shared=*/false);
   place.waiting = &waiting;
   core.queue().Enqueue(place);
+  // A sender that came back for each free place would make its receiver wake it for each value.
+  const auto& receivers = core.roster().receivers();
+  const size_t slack = receivers.empty() ? 0 : receivers.front()->inbox.size();
   locked.Release();
   bool heard = false;
-  const WaitEnd ended = ParkOrWithdraw(core, waiting, place.deadline, [&] {
+  const auto withdraw = [&] {
     core.queue().Withdraw(place);
-    heard = !core.roster().receivers().empty();
-  });
+    heard = !receivers.empty();
+  };
+  const WaitEnd ended =
+      ParkOrWithdraw(core, waiting, place.deadline, withdraw, /*cancellable=*/true, slack);
   place.waiting = nullptr;
   if (ended == WaitEnd::kWoken) [[likely]] {
     if (place.parcel != nullptr) place.result = AwaitParcel(core, std::move(place.parcel));

@@ -75,7 +75,7 @@ Parker::~Parker() {
   if (runtime_ != nullptr) runtime_->destroy(waiter_);
 }
 
-WaitEnd Parker::Park(Time deadline, bool cancellable) {
+WaitEnd Parker::Park(Time deadline, bool cancellable, size_t slack) {
   if (runtime_ == nullptr) {
     return context_.simulated_wait ? ParkSimulated(deadline, cancellable) : ParkThread(deadline);
   }
@@ -85,7 +85,7 @@ WaitEnd Parker::Park(Time deadline, bool cancellable) {
   }
   static_assert(static_cast<WaitEnd>(RuntimeWaits::End::kTimedOut) == WaitEnd::kTimedOut &&
                 static_cast<WaitEnd>(RuntimeWaits::End::kCancelled) == WaitEnd::kCancelled);
-  return static_cast<WaitEnd>(runtime_->wait(waiter_, deadline, cancellable));
+  return static_cast<WaitEnd>(runtime_->wait(waiter_, deadline, cancellable, slack));
 }
 
 void Parker::Unpark() {

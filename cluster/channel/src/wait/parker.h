@@ -9,6 +9,7 @@
 #define QUERN_CHANNEL_SRC_WAIT_PARKER_H_
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -74,7 +75,8 @@ class Parker {
   Parker& operator=(const Parker&) = delete;
 
   // Waits. Returns kWoken at once if Unpark() has been called. It may be called again after kTimedOut.
-  WaitEnd Park(Time deadline, bool cancellable = true);
+  // `slack` is that of RuntimeWaits::wait.
+  WaitEnd Park(Time deadline, bool cancellable = true, size_t slack = 0);
 
   // Waits for an Unpark() that is known to be on its way.
   void AwaitUnpark() { Park(kNever, /*cancellable=*/false); }

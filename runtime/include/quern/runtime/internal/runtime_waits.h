@@ -34,7 +34,9 @@ struct RuntimeWaits {
   bool on_fiber;  // false on the thread that drives a StepSystem
   Time (*now)();  // reads the clock of the caller's System, which `wait` follows
   void (*construct)(WaiterMemory& waiter);
-  End (*wait)(WaiterMemory& waiter, Time deadline, bool cancellable);
+  // `slack` is the number of short steps that the waker can take before it needs the caller again. A
+  // caller that spins continues about that much later, so that both work in batches.
+  End (*wait)(WaiterMemory& waiter, Time deadline, bool cancellable, size_t slack);
   void (*wake)(WaiterMemory& waiter);
   void (*destroy)(WaiterMemory& waiter);
   // Notes that the calling handler sends something, so its caller no longer gets UNAVAILABLE.
