@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "far_side.h"
 #include "quern/bench/latencies.h"
 #include "senders.h"
 #include "slow_connections.h"

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "allocations.h"
+#include "broker.h"
 #include "quern/bench/process.h"
-#include "quern/cluster/nats_server.h"
 #include "quern/remoting/security.h"
 
 namespace quern::bench {
@@ -130,26 +130,6 @@ void AddUsage(const std::string& side, const Usage& before, const Usage& after, 
 }
 
 }  // namespace
-
-// A nats-server in a temporary folder.
-class FarSide::Broker {
- public:
-  Broker() {
-    MustCall("mkdtemp", ::mkdtemp(folder_.data()) == nullptr ? -1 : 0);
-    server_ = Must(cluster::NatsServer::Start({.data_folder = folder_}));
-  }
-  ~Broker() {
-    server_.reset();
-    std::error_code ignored;
-    std::filesystem::remove_all(folder_, ignored);
-  }
-
-  std::string url() const { return server_->url(); }
-
- private:
-  std::string folder_ = std::filesystem::temp_directory_path() / "quern-bench-XXXXXX";
-  std::unique_ptr<cluster::NatsServer> server_;
-};
 
 FarSide::FarSide(const Setup& setup, Shape shape)
     : nodes_(shape.nodes),

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "must.h"
 #include "quern/bench/other_process.h"
 #include "quern/cluster_client.h"
 #include "quern/cluster_node.h"
@@ -28,15 +29,7 @@ namespace quern::bench {
 inline constexpr Duration kPatience = std::chrono::minutes(1);
 inline constexpr int64_t kMib = 1 << 20;
 
-inline void Must(const Status& status) {
-  if (!status.ok()) Die(status.ToString());
-}
-
-template <typename T>
-T Must(StatusOr<T> result) {
-  Must(result.status());
-  return *std::move(result);
-}
+class Broker;
 
 class FarSide {
  public:
@@ -63,8 +56,6 @@ class FarSide {
   int port() const;
 
  private:
-  class Broker;
-
   const int nodes_;
   const std::string key_file_;  // empty without TLS
   const std::unique_ptr<Broker> nats_;

@@ -14,8 +14,9 @@
 #include <utility>
 #include <vector>
 
-#include "far_side.h"
+#include "must.h"
 #include "quern/bench/finish.h"
+#include "quern/quern.h"
 
 namespace quern::bench {
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "../workloads/random.h"
+#include "far_side.h"
 #include "senders.h"
 
 namespace quern::bench {
