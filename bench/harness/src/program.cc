@@ -12,6 +12,7 @@ namespace {
 
 constexpr char kUsage[] =
     "usage: PROGRAM WORKLOAD [--size N] [--workers N] [--warm-up N] [--runs N]\n"
+    "       for shapes, also: [--population N] [--seed N] [--skew 0|1] [--bytes N] [--wave N]\n"
     "       PROGRAM --list        the workloads, with their usual size\n"
     "Prints one line of JSON per run. Exit codes: 0 success, 1 a wrong result, 2 wrong usage.\n";
 
@@ -32,6 +33,19 @@ bool ReadNumber(const char* text, int64_t least, int64_t* number) {
   return end != text && *end == '\0' && *number >= least;
 }
 
+// Returns the number that an option sets, or null if there is no such option.
+int64_t* NumberOf(std::string_view option, Arguments* arguments) {
+  if (option == "--size") return &arguments->setup.size;
+  if (option == "--population") return &arguments->setup.population;
+  if (option == "--seed") return &arguments->setup.seed;
+  if (option == "--skew") return &arguments->setup.skew;
+  if (option == "--bytes") return &arguments->setup.bytes;
+  if (option == "--wave") return &arguments->setup.wave;
+  if (option == "--warm-up") return &arguments->warm_ups;
+  if (option == "--runs") return &arguments->runs;
+  return nullptr;
+}
+
 Arguments ReadArguments(int argc, char** argv) {
   Arguments arguments;
   for (int i = 1; i < argc; ++i) {
@@ -44,12 +58,8 @@ Arguments ReadArguments(int argc, char** argv) {
       arguments.workload = word;
     } else {
       int64_t workers = arguments.setup.workers;
-      int64_t* number = word == "--size"      ? &arguments.setup.size
-                        : word == "--workers" ? &workers
-                        : word == "--warm-up" ? &arguments.warm_ups
-                        : word == "--runs"    ? &arguments.runs
-                                              : nullptr;
-      const int64_t least = word == "--warm-up" ? 0 : 1;
+      int64_t* number = word == "--workers" ? &workers : NumberOf(word, &arguments);
+      const int64_t least = word == "--warm-up" || word == "--skew" || word == "--wave" ? 0 : 1;
       if (number == nullptr || ++i == argc || !ReadNumber(argv[i], least, number)) {
         arguments.mistake = std::string(word) + ": no such option, or not its number";
         return arguments;

@@ -42,6 +42,12 @@ namespace quern::bench {
 struct Setup {
   int workers = 2;
   int64_t size = 0;  // number of messages, hops or actors, depending on the workload
+  // Only the workloads in bench/shapes read the others.
+  int64_t population = 1000;  // number of receivers
+  int64_t seed = 1;
+  int64_t skew = 0;    // 0: uniform keys; 1: Zipf's law
+  int64_t bytes = 12;  // of the text in each message
+  int64_t wave = 0;    // messages after which the senders wait for the receivers; 0: never
 };
 
 struct Outcome {
