@@ -69,6 +69,7 @@ quern_cc_library(
     include/quern/runtime/internal/span_attributes.h
     include/quern/runtime/internal/start_thread.h
     include/quern/runtime/internal/starvation.h
+    include/quern/runtime/internal/std_exception.h
     include/quern/runtime/internal/stop_signals.h
     include/quern/runtime/internal/interrupted_tell.h
     include/quern/runtime/internal/unfinished_work.h
@@ -293,6 +294,7 @@ quern_cc_library(
     src/ask/stop_token.cc
     src/base/actor_name.cc
     src/base/describe_exception.cc
+    src/base/std_exception.cc
     src/cell/actor_timers.cc
     src/cell/caller_shares.cc
     src/cell/cell.cc
@@ -524,6 +526,8 @@ endif()
 if(QUERN_BUILD_FETCH)
   add_subdirectory(providers/curl)
 endif()
+# C++23 can look into an exception_ptr only by throwing it again. The last -std counts.
+set_source_files_properties(src/base/std_exception.cc PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_OPTIONS -std=c++26)
 # Debuggers know the types of every program from this one source, however it is built (runtime/gdb/quern_gdb.py).
 set_source_files_properties(
   src/system/debugger_types.cc

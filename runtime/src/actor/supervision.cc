@@ -13,13 +13,9 @@ namespace {
 // OK for other exceptions.
 absl::StatusCode CodeOf(const Failure& failure) {
   if (failure.thrown == nullptr) return failure.status.code();
-  try {
-    std::rethrow_exception(failure.thrown);
-  } catch (const absl::BadStatusOrAccess& error) {
-    return error.status().code();
-  } catch (...) {
-    return absl::StatusCode::kOk;
-  }
+  const auto* const access =
+      dynamic_cast<const absl::BadStatusOrAccess*>(internal::StdExceptionOf(failure.thrown));
+  return access == nullptr ? absl::StatusCode::kOk : access->status().code();
 }
 
 }  // namespace

@@ -27,8 +27,7 @@ std::exception_ptr Caught(const F& fn) {
   }
 }
 
-// Returns UNKNOWN with the text of what was thrown, or OK if `thrown` is null. Call it outside of
-// the catch block.
+// Returns UNKNOWN with the text of what was thrown, or OK if `thrown` is null.
 Status DescribeException(const std::exception_ptr& thrown, std::string_view what_ran);
 
 }  // namespace quern::internal

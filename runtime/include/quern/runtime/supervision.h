@@ -32,8 +32,10 @@
 #include <exception>
 #include <memory>
 #include <string>
+#include <type_traits>
 
 #include "quern/runtime/clock.h"
+#include "quern/runtime/internal/std_exception.h"
 #include "quern/runtime/limits.h"
 #include "quern/runtime/status.h"
 
@@ -137,6 +139,12 @@ class Supervisor {
 
   template <typename E>
   static bool IsA(const std::exception_ptr& thrown) {
+#ifdef __cpp_rtti
+    if constexpr (std::is_base_of_v<std::exception, E>) {
+      const std::exception* const known = internal::StdExceptionOf(thrown);
+      if (known != nullptr) return dynamic_cast<const E*>(known) != nullptr;
+    }
+#endif
     try {
       std::rethrow_exception(thrown);
     } catch (const E&) {
