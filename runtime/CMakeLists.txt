@@ -278,6 +278,7 @@ quern_cc_library(
     src/actor/ended_actor.cc
     src/actor/escalations.cc
     src/actor/eviction.cc
+    src/actor/failure_log.cc
     src/actor/failures.cc
     src/actor/passivation.cc
     src/actor/pipes.cc
@@ -301,6 +302,7 @@ quern_cc_library(
     src/cell/dead_letters.cc
     src/cell/disposition.cc
     src/cell/held_message.cc
+    src/cell/log_groups.cc
     src/cell/mailbox_cell.cc
     src/cell/mailbox_census.cc
     src/cell/message_receiver.cc

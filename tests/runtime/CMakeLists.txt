@@ -38,7 +38,7 @@ endif()
 quern_runtime_test(
   NAME quern_actor_test
   SRCS actor_layout_test.cc behaviours_test.cc context_test.cc death_watch_test.cc escalation_test.cc eviction_test.cc failures_test.cc
-       hostile_actor_test.cc lifecycle_test.cc passivation_test.cc poison_message_test.cc ref_test.cc restart_budget_test.cc restart_test.cc
+       failure_log_test.cc hostile_actor_test.cc lifecycle_test.cc passivation_test.cc poison_message_test.cc ref_test.cc restart_budget_test.cc restart_test.cc
        state_stack_test.cc supervision_test.cc terminated_test.cc unnamed_test.cc
   DEPS quern::fibers quern::support_process absl::flat_hash_set absl::time)
 quern_test_unit(quern_actor_test handlers any_actor_test.cc become_test.cc bridge_test.cc cancelled_tick_test.cc circuit_breaker_test.cc

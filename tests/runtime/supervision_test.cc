@@ -66,6 +66,19 @@ TEST_F(SupervisorTest, ResumeKeepsTheObject) {
   EXPECT_EQ(logger_.Count("actor failed and resumes"), 1u);
 }
 
+TEST_F(SupervisorTest, TheLogCountsFrequentRestartsUntilTheStop) {
+  auto boss = Spawn("boss");
+  auto actor = SpawnUnder(boss, "a", {.supervisor = Prompt().Restarts(100, 1min)});
+  for (int i = 0; i < 25; ++i) actor.Tell(Crash{});
+  Settle();
+  EXPECT_EQ(logger_.Count("actor failed and restarts actor=/boss/a"), 10u);
+
+  system_.Stop();
+
+  EXPECT_EQ(logger_.Count("actor failed and restarts actor=/boss/a"), 11u);
+  EXPECT_EQ(logger_.Count("threw: runtime times=15"), 1u);
+}
+
 TEST_F(SupervisorTest, ARestartKeepsTheRefAndIsCounted) {
   auto actor = Spawn("a", {.supervisor = Prompt()});
   EXPECT_EQ(CountOf(actor), 1);

@@ -51,7 +51,7 @@ CellPtr<ActorNode> ActorCell::NewRoot(CellServices* services, RootHooks hooks) {
   services->AddRef();  // for the whole tree
   const SpawnRequest request{std::nullopt, &kRootFactory, nullptr, nullptr};
   auto* root = ::new (Allocate(request)) ActorCell(services, nullptr, request);
-  root->MakeExtras().root = std::make_unique<RootExtras>(std::move(hooks), Eviction());
+  root->MakeExtras().root = std::make_unique<RootExtras>(std::move(hooks), services->logger());
   root->MarkSignal(kStartSignal);
   root->Start();
   return CellPtr<ActorNode>::Adopt(root);
@@ -351,6 +351,8 @@ Status ActorCell::RunOnStart(Turn& turn) {
 
 TurnResult ActorCell::BeginStop(Turn& turn) {
   if (owned_) NoteStop();
+  // FinishStop() logs the rest, but a stop that times out does not get there.
+  if (parent() == nullptr) extras().root->failure_log.LogCounted();
   if (state_ == ActorState::kRestarting) failures().kept().reset();
   state_.store(ActorState::kStopping, std::memory_order_relaxed);
   EndWork();
@@ -388,6 +390,7 @@ TurnResult ActorCell::FinishStop(Turn& turn) {
   }
   turn.over = true;
   if (parent() == nullptr) {
+    extras().root->failure_log.LogCounted();
     extras().root->hooks.on_stopped();
     return TurnResult::kStopped;
   }
@@ -476,12 +479,13 @@ TurnResult ActorCell::Fail(Turn& turn, const Status& why) {
   }
   const RestartLimits limits = restart_limits();
   after_message_ = true;  // the budget counts the messages between failures
+  const Time now = Now(turn);
   if (state_ == ActorState::kStarting || mine.budget().starting()) {
-    mine.budget().CountFailedStart(limits, Now(turn));
+    mine.budget().CountFailedStart(limits, now);
   }
-  const Failures::Verdict verdict = mine.Judge(failure, limits, Now(turn), has_object_);
-  LogVerdict(*this, why, verdict, mine.TakeTrace());
-  PublishVerdict(*this, why, verdict, Now(turn));
+  const Failures::Verdict verdict = mine.Judge(failure, limits, now, has_object_);
+  LogVerdict(*this, why, verdict, now, mine.TakeTrace());
+  PublishVerdict(*this, why, verdict, now);
   if (verdict.for_siblings) {
     parent()->family().children.PassOn(*this, limits.supervisor.policy().strategy,
                                        verdict.directive);
@@ -548,7 +552,7 @@ TurnResult ActorCell::Resume(Turn& turn) {
     if (pause.ok()) return BeginRestart(turn, *pause, /*keep_object=*/false);
     const Status why = absl::FailedPreconditionError("its parent resumed it before it had started");
     const std::string because(pause.status().message());
-    LogVerdict(*this, why, {.directive = Directive::kStop, .because = because});
+    LogVerdict(*this, why, {.directive = Directive::kStop, .because = because}, Now(turn));
     return StopAfterFailure(turn, why, because);
   }
   if (state_ == ActorState::kEscalated) {

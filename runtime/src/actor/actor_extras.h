@@ -10,12 +10,14 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "actor/actor_owner.h"
 #include "actor/children.h"
 #include "actor/death_watch.h"
 #include "actor/escalations.h"
 #include "actor/eviction.h"
+#include "actor/failure_log.h"
 #include "actor/failures.h"
 #include "actor/passivation.h"
 #include "actor/state_stack.h"
@@ -45,8 +47,11 @@ struct RootHooks {
 
 // The parts that only the root of a tree has.
 struct RootExtras {
+  RootExtras(RootHooks its, Logger& logger) : hooks(std::move(its)), failure_log(logger) {}
+
   RootHooks hooks;
   Eviction eviction;
+  FailureLog failure_log;
 };
 
 struct ActorExtras {

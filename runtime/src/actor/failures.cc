@@ -1,8 +1,7 @@
 #include "actor/failures.h"
 
-#include <chrono>
-
 #include "actor/actor_node.h"
+#include "actor/failure_log.h"
 #include "cell/turn.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/internal/actor_given_up.h"
@@ -11,6 +10,21 @@
 #include "scheduler/worker.h"
 
 namespace quern::internal {
+namespace {
+
+FailureLog& LogOfTree(const ActorNode& actor) {
+  const ActorNode* root = &actor;
+  while (root->parent() != nullptr) root = root->parent();
+  return root->extras().root->failure_log;
+}
+
+FailureLog::Outcome OutcomeOf(Directive directive) {
+  using enum FailureLog::Outcome;
+  if (directive == Directive::kRestart) return kRestarts;
+  return directive == Directive::kResume ? kResumes : kEscalates;
+}
+
+}  // namespace
 
 void Failures::Note(const Turn& turn, Status returned, std::exception_ptr thrown) {
   noted_ = {.status = std::move(returned), .thrown = std::move(thrown), .message = {}};
@@ -60,7 +74,16 @@ bool Failures::BeginPause(Turn& turn) {
 }
 
 void LogVerdict(const ActorNode& actor, const Status& why, const Failures::Verdict& verdict,
-                std::string_view trace_id) {
+                Time now, std::string_view trace_id) {
+  const bool stops = verdict.directive == Directive::kStop;
+  const bool is_due = stops || LogOfTree(actor).Add({.path = actor.Path(),
+                                                     .actor_class = actor.ClassName(),
+                                                     .why = why,
+                                                     .outcome = OutcomeOf(verdict.directive),
+                                                     .pause = verdict.pause,
+                                                     .trace_id = trace_id},
+                                                    now);
+  if (!is_due || (verdict.by_rule && !stops)) return;
   Logger& logger = actor.services().logger();
   const LogField path("actor", actor.Path());
   const LogField type("class", actor.ClassName());
@@ -71,20 +94,9 @@ void LogVerdict(const ActorNode& actor, const Status& why, const Failures::Verdi
                "supervisor a rule for it, or an Otherwise()",
                {path, type, cause});
   }
-  switch (verdict.directive) {
-    case Directive::kResume:
-      return logger.Log(LogLevel::kWarn, "actor failed and resumes", {path, type, cause});
-    case Directive::kEscalate:
-      return logger.Log(LogLevel::kWarn, "actor failed and escalates to its parent",
-                        {path, type, cause});
-    case Directive::kStop:
-      return logger.Log(LogLevel::kError, "actor failed and stops",
-                        {path, type, cause, {"because", verdict.because}});
-    case Directive::kRestart:
-      const auto pause = std::chrono::ceil<std::chrono::milliseconds>(verdict.pause);
-      return logger.Log(LogLevel::kWarn, "actor failed and restarts",
-                        {path, type, cause, {"pause_ms", pause.count()}});
-  }
+  if (!stops) return;
+  logger.Log(LogLevel::kError, "actor failed and stops",
+             {path, type, cause, {"because", verdict.because}});
 }
 
 void PublishVerdict(const ActorNode& actor, const Status& why, const Failures::Verdict& verdict,

@@ -83,9 +83,9 @@ class Failures {
   std::string end_cause_;
 };
 
-// Logs a failure and what follows.
+// Logs a failure and what follows. A stop always gets a line; the others go to the FailureLog of the tree.
 void LogVerdict(const ActorNode& actor, const Status& why, const Failures::Verdict& verdict,
-                std::string_view trace_id = {});
+                Time now, std::string_view trace_id = {});
 
 // Publishes the events of a verdict that the supervisor's rules have not asked for.
 void PublishVerdict(const ActorNode& actor, const Status& why, const Failures::Verdict& verdict,

@@ -2,14 +2,13 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
+#include <optional>
 #include <utility>
 
 #include <absl/cleanup/cleanup.h>
 #include <absl/strings/str_cat.h>
-#include <absl/strings/str_join.h>
-#include <absl/strings/str_split.h>
 
-#include "base/actor_name.h"
 #include "cell/mailbox_cell.h"
 #include "cell/turn.h"
 #include "messaging/envelope_extra.h"
@@ -82,15 +81,6 @@ DeadLetterReason DeadLetterReasonOf(const Status& status) {
 
 namespace internal {
 namespace {
-
-// Returns the group of a target. Unnamed siblings share one: "/pool/$7bQ" is in "/pool/$..".
-std::string GroupOf(const std::string& target) {
-  std::vector<std::string> names = absl::StrSplit(target, '/');
-  for (std::string& name : names) {
-    if (name.starts_with(ActorName::kGeneratedMark)) name = "$..";
-  }
-  return absl::StrJoin(names, "/");
-}
 
 // Returns the sender's path if the sender is running on this thread, else "#" and its id: an
 // envelope has no more than the id.
@@ -217,12 +207,16 @@ void DeadLetters::LogCounted() {
   std::map<DeadLetterReason, Sum> sums;
   {
     absl::MutexLock lock(&mutex_);
-    for (auto& [key, group] : groups_) {
-      if (group.unlogged == 0) continue;
+    groups_.TakeCounted([&](const Groups::Key& key, uint64_t times) {
       Sum& sum = sums[std::get<DeadLetterReason>(key)];
-      sum.times += std::exchange(group.unlogged, 0);
+      sum = {sum.times + times, sum.targets + 1, std::get<0>(key)};
+    });
+    others_.TakeCounted([&](const Groups::Key& key, uint64_t times) { AddUnlogged(key, times); });
+    for (size_t i = 0; i < unlogged_.size(); ++i) {
+      if (unlogged_[i] == 0) continue;
+      Sum& sum = sums[static_cast<DeadLetterReason>(i)];
+      sum.times += std::exchange(unlogged_[i], 0);
       ++sum.targets;
-      if (const std::string& target = std::get<0>(key); !target.empty()) sum.target = target;
     }
   }
   for (const auto& [reason, sum] : sums) {
@@ -235,44 +229,29 @@ void DeadLetters::LogCounted() {
   }
 }
 
-void DeadLetters::RemoveSilentGroups(Time now) {
-  std::array<uint64_t, kDeadLetterReasons> unlogged{};
-  std::erase_if(groups_, [&](const auto& entry) {
-    const auto& [key, group] = entry;
-    if (now - group.logged < kDeadLetterLogEvery) return false;
-    unlogged[static_cast<size_t>(std::get<DeadLetterReason>(key))] += group.unlogged;
-    return true;
-  });
-  for (size_t i = 0; i < unlogged.size(); ++i) {
-    if (unlogged[i] == 0) continue;
-    groups_[{"", "", static_cast<DeadLetterReason>(i)}].unlogged += unlogged[i];
-  }
+// The lambdas that call it hold the lock, which the analysis cannot see.
+void DeadLetters::AddUnlogged(const Groups::Key& key, uint64_t times) {
+  mutex_.AssertHeld();
+  unlogged_[static_cast<size_t>(std::get<DeadLetterReason>(key))] += times;
 }
 
 DeadLetters::Line DeadLetters::TakeLine(const DeadLetter& letter) {
-  absl::MutexLock lock(&mutex_);
   // Only actors have paths that begin with '/'. A grain's target is used unchanged, because its key
   // may contain anything.
-  const bool is_actor = letter.target.starts_with('/');
-  GroupKey key{is_actor ? GroupOf(letter.target) : letter.target, letter.message, letter.reason};
-  auto it = groups_.find(key);
-  bool shared = false;
-  if (it == groups_.end() && groups_.size() >= kDeadLetterGroupsMax) {
-    RemoveSilentGroups(letter.at);
-    shared = groups_.size() >= kDeadLetterGroupsMax;
-    if (shared) key = {"", "", letter.reason};
-    it = groups_.find(key);
+  std::string group = letter.target.starts_with('/') ? GroupOfPath(letter.target) : letter.target;
+  const Groups::KeyView key{group, letter.message, letter.reason};
+  const auto keep = [this](const Groups::Key& of, uint64_t times) { AddUnlogged(of, times); };
+  absl::MutexLock lock(&mutex_);
+  std::optional<uint64_t> times = groups_.Count(key, letter.at);
+  if (!times.has_value() && groups_.RemoveSilent(letter.at, keep)) {
+    times = groups_.Count(key, letter.at);
   }
-  if (it != groups_.end() && letter.at - it->second.logged < kDeadLetterLogEvery) {
-    ++it->second.unlogged;
-    return {};
-  }
-  std::string target = shared ? "(others)" : std::get<0>(key);
-  Group& group = groups_[std::move(key)];
-  group.logged = letter.at;
-  const uint64_t times = std::exchange(group.unlogged, 0) + 1;
-  if (times == 1 && !shared) target = letter.target;
-  return {times, std::move(target), shared};
+  if (times == 0) return {};
+  if (times.has_value()) return {*times, *times == 1 ? letter.target : std::move(group)};
+  const uint64_t shared = others_.Count({"", "", letter.reason}, letter.at).value_or(0);
+  if (shared == 0) return {};
+  const uint64_t earlier = std::exchange(unlogged_[static_cast<size_t>(letter.reason)], 0);
+  return {shared + earlier, "(others)", /*shared=*/true};
 }
 
 uint64_t DeadLetters::count() const {

@@ -11,17 +11,16 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
-#include "quern/runtime/clock.h"
+#include "cell/log_groups.h"
 #include "quern/runtime/dead_letter.h"
+#include "quern/runtime/limits.h"
 
 namespace quern::internal {
 
@@ -73,11 +72,7 @@ class DeadLetters {
   std::vector<DeadLetter> Recent() const;
 
  private:
-  using GroupKey = std::tuple<std::string, std::string, DeadLetterReason>;
-  struct Group {
-    Time logged{};
-    uint64_t unlogged = 0;
-  };
+  using Groups = LogGroups<DeadLetterReason>;
 
   void Log(const DeadLetter& letter);
   struct Line {
@@ -86,16 +81,20 @@ class DeadLetters {
     bool shared = false;  // the line is shared by groups for which there was no room
   };
   Line TakeLine(const DeadLetter& letter);
-  // Makes room for other groups. The letters that these have only counted move to the group without
-  // a name, which stands for all that share a line.
-  void RemoveSilentGroups(Time now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void AddUnlogged(const Groups::Key& key, uint64_t times);
 
   Environment& environment_;
   const size_t kept_max_;
   std::array<std::atomic<uint64_t>, kDeadLetterReasons> counts_{};
   std::atomic<uint64_t> unhandled_at_stop_{0};
   mutable absl::Mutex mutex_;
-  std::map<GroupKey, Group> groups_ ABSL_GUARDED_BY(mutex_);
+  Groups groups_ ABSL_GUARDED_BY(mutex_){
+      {.groups_max = kDeadLetterGroupsMax, .every = kDeadLetterLogEvery}};
+  // One group per reason, for the letters that find no room above.
+  Groups others_ ABSL_GUARDED_BY(mutex_){
+      {.groups_max = kDeadLetterReasons, .every = kDeadLetterLogEvery}};
+  // By reason, the letters that removed groups had only counted. The next line of `others_` includes them.
+  std::array<uint64_t, kDeadLetterReasons> unlogged_ ABSL_GUARDED_BY(mutex_){};
   std::vector<DeadLetter> kept_ ABSL_GUARDED_BY(mutex_);  // a ring buffer
   size_t oldest_ ABSL_GUARDED_BY(mutex_) = 0;
 };
