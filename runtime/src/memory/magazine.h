@@ -44,7 +44,9 @@ class Magazine {
   void* Pop() {
     --count_;
     // The caller writes to its block at once, and soon to the one prefetched here.
-    PrefetchToWrite(slots_[static_cast<ptrdiff_t>(count_) - kAhead]);
+    const char* const soon = static_cast<char*>(slots_[static_cast<ptrdiff_t>(count_) - kAhead]);
+    PrefetchToWrite(soon);
+    PrefetchToWrite(soon + kBlockBytes[0] - 1);  // most blocks of malloc lie in two cache lines
     return slots_[count_];
   }
   // Adds a block. The magazine must not be full.
