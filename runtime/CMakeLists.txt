@@ -383,6 +383,7 @@ quern_cc_library(
     src/messaging/handler_error.cc
     src/messaging/held_reply.cc
     src/messaging/route_load.cc
+    src/messaging/shared_message.cc
     ${metrics_srcs}
     ${record_srcs}
     src/named/name_grain.cc

@@ -137,7 +137,7 @@ QUERN_ALWAYS_INLINE MailboxCell::TurnEnd MailboxCell::MessageLoop(Kind& self, Tu
 // Like FinishEnvelope(), but without a function call if there is nothing to do: the message is a
 // tell without a destructor, and the mailbox still holds its node.
 QUERN_ALWAYS_INLINE void FinishHandled(Envelope* envelope) {
-  constexpr uint8_t kRare = Envelope::kAsk | Envelope::kExtra;
+  constexpr uint8_t kRare = Envelope::kAsk | Envelope::kExtra | Envelope::kShared;
   const bool stays = (envelope->flags & (kRare | Envelope::kQueued)) == Envelope::kQueued;
   if (!stays || envelope->signature->destroy_message != nullptr) FinishEnvelope(envelope);
 }

@@ -12,6 +12,7 @@
 #include "messaging/handler_error.h"
 #include "messaging/held_reply.h"
 #include "messaging/route_load.h"
+#include "messaging/shared_message.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/cause.h"
 #include "scheduler/worker.h"
@@ -34,7 +35,11 @@ void DestroyRest(Envelope* e) {
 inline void DestroyContents(Envelope* e) {
   if (e->flags & Envelope::kBuilt) {
     e->flags &= static_cast<uint8_t>(~Envelope::kBuilt);
-    if (e->signature->destroy_message != nullptr) e->signature->destroy_message(e->message());
+    if ((e->flags & Envelope::kShared) != 0) {
+      EndSharedPart(e);
+    } else if (e->signature->destroy_message != nullptr) {
+      e->signature->destroy_message(e->storage());
+    }
   }
   if ((e->flags & (Envelope::kExtra | Envelope::kAsk)) != 0) DestroyRest(e);
 }

@@ -367,7 +367,7 @@ TellResult RouterCell::ByKey(Envelope* envelope, const Table& table) {
   const RouteKey::Entry* entry = options_.key.Find(envelope->signature);
   if (entry == nullptr) return ToOne(envelope, table, /*at_random=*/false);
   std::string key;
-  const std::exception_ptr thrown = Caught([&] { key = entry->key(envelope->message()); });
+  const std::exception_ptr thrown = Caught([&] { key = entry->key(envelope->view()); });
   if (thrown != nullptr) return Threw(envelope, thrown, "the key function");
   auto at = std::lower_bound(table.ring.begin(), table.ring.end(),
                              std::pair<uint64_t, uint32_t>(Hash(key), 0));
@@ -419,7 +419,7 @@ TellResult RouterCell::ToAll(Envelope* envelope, const Table& table) {
     living = true;
     Envelope* copy = nullptr;
     const std::exception_ptr thrown =
-        Caught([&] { copy = entry->copy(envelope->message(), /*ask=*/false); });
+        Caught([&] { copy = entry->copy(envelope->view(), /*ask=*/false); });
     if (thrown != nullptr) {
       fence.Open();
       return Threw(original.release(), thrown, "the copy of the message");

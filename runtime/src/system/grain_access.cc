@@ -71,7 +71,7 @@ const void* MessageOfCaller(const Signature& signature) {
   if (turn == nullptr) turn = OffloadingTurn();
   Envelope* const envelope = turn == nullptr ? nullptr : turn->envelope;
   if (envelope == nullptr || (envelope->flags & Envelope::kBuilt) == 0) return nullptr;
-  return envelope->signature == &signature ? envelope->message() : nullptr;
+  return envelope->signature == &signature ? envelope->view() : nullptr;
 }
 
 std::optional<OwnActivation> OwnActivation::Get() {

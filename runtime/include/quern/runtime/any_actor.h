@@ -48,7 +48,7 @@ class AnyMessage {
   template <typename M>
   const M* As() const {
     if (envelope_->signature->message_type != &internal::kMessageType<M>) return nullptr;
-    return static_cast<const M*>(envelope_->message());
+    return static_cast<const M*>(envelope_->view());
   }
 
   // For the runtime itself.

@@ -63,7 +63,7 @@ class QueuedMessage {
   template <typename M>
   const M* As() const {
     if (envelope_->signature->message_type != &internal::kMessageType<M>) return nullptr;
-    return static_cast<const M*>(envelope_->message());
+    return static_cast<const M*>(envelope_->view());
   }
 
   // Returns the name of the message's type as the compiler writes it, for logs.

@@ -4,6 +4,8 @@
 //
 //   header (32 bytes) | message | AskBlock (asks only)
 //
+// A tell with kShared has a SharedPart in place of the message, whose value other tells carry, too.
+//
 // Ownership: code that holds an Envelope* outside of a mailbox owns it. It must pass it on
 // (Cell::Post) or end it by exactly one of
 //   FinishEnvelope(e)       the handler ran; an ask that is not answered yet is answered ABORTED
@@ -29,7 +31,9 @@
 namespace quern::internal {
 
 class CallChain;
+class Envelope;
 class EnvelopeExtra;
+class SharedMessage;
 
 struct MailboxNode {
   std::atomic<MailboxNode*> next{nullptr};
@@ -82,6 +86,24 @@ struct EnvelopeShape {
   uint8_t flags;
 };
 
+// Constructs a copy of a message in raw memory.
+using CopyMessage = void (*)(const void* from, void* to);
+
+// Stands for the message in an envelope with kShared (src/messaging/shared_message.h).
+struct SharedPart {
+  const void* value;      // `own` if there is one, else the shared value
+  SharedMessage* shared;  // counted
+  void* own;              // the envelope's copy; null until one is needed
+};
+
+// Returns the copy of an envelope with kShared, which the first call makes. Throws what the copy constructor
+// throws.
+void* UnshareMessage(Envelope* envelope);
+
+// True if tells of one value to many receivers share it. Copying the others is cheaper.
+template <typename M>
+inline constexpr bool kIsWorthSharing = !std::is_trivially_copyable_v<M> || sizeof(M) > 64;
+
 class Envelope : public MailboxNode {
  public:
   // Bits of `flags`, which only the envelope's present owner accesses.
@@ -92,6 +114,7 @@ class Envelope : public MailboxNode {
   static constexpr uint8_t kTaken = 16;  // its handler may move the message out
   static constexpr uint8_t kStamp =
       32;  // a wake-up marker with the arrival time of the message behind it
+  static constexpr uint8_t kShared = kStamp;  // in an envelope with a message: see SharedPart
   static constexpr uint8_t kActed = 64;  // a handler has had effects, and then put the ask aside
 
   // Bits of `ask_state`, on which asker, replier and a Deferred race. 0: not answered.
@@ -112,7 +135,15 @@ class Envelope : public MailboxNode {
 
   bool is_ask() const { return flags & kAsk; }
   bool is_wake_marker() const { return signature == nullptr; }
-  void* message() { return this + 1; }
+  // Returns the memory behind the header.
+  void* storage() { return this + 1; }
+  // Returns the message for reading.
+  const void* view() const {
+    const void* const behind = this + 1;
+    return (flags & kShared) != 0 ? static_cast<const SharedPart*>(behind)->value : behind;
+  }
+  // Returns the message for any use. A shared one is copied first, so that no other receiver sees a change.
+  void* message() { return (flags & kShared) != 0 ? UnshareMessage(this) : storage(); }
   AskBlock& ask() {
     return *reinterpret_cast<AskBlock*>(reinterpret_cast<char*>(this + 1) +
                                         ((signature->message_bytes + 7) & ~size_t{7}));
@@ -175,10 +206,10 @@ Envelope* MakeEnvelope(uint16_t index_hint, bool ask, M&& message) {
   static constexpr EnvelopeShape kAsk = ShapeOf(kSignature<S>, /*ask=*/true);
   Envelope* e = AllocateEnvelope(kSignature<S>, index_hint, ask ? kAsk : kTell);
   if constexpr (std::is_nothrow_constructible_v<Stored, M&&>) {
-    ::new (e->message()) Stored(std::forward<M>(message));
+    ::new (e->storage()) Stored(std::forward<M>(message));
   } else {
     std::unique_ptr<Envelope, void (*)(Envelope*)> guard(e, FreeEnvelope);
-    ::new (e->message()) Stored(std::forward<M>(message));
+    ::new (e->storage()) Stored(std::forward<M>(message));
     guard.release();
   }
   e->flags |= Envelope::kBuilt;

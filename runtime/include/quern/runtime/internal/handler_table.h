@@ -309,29 +309,30 @@ using HandlerMistake = typename decltype(HandlerMistakeOf<A>())::Type;
 
 // Passes the message as the handler's parameter requires.
 template <Pass kPass, typename M>
-decltype(auto) PassMessage(M& message) {
+decltype(auto) PassMessage(Envelope* e) {
   if constexpr (kPass == Pass::kConstRef) {
-    return std::as_const(message);
+    return *static_cast<const M*>(kIsWorthSharing<M> ? e->view() : e->storage());
   } else {
-    return static_cast<M&&>(message);
+    return std::move(*static_cast<M*>(kIsWorthSharing<M> ? e->message() : e->storage()));
   }
 }
 
 template <typename Form, typename S, typename Target>
 decltype(auto) CallHandler(Target& target, Envelope* e, Context& context) {
   using M = typename SignatureParts<S>::Message;
-  M& message = *static_cast<M*>(e->message());
+  auto&& message = PassMessage<Form::kPass, M>(e);
+  using Passed = decltype(message);
   if constexpr (!std::is_void_v<typename Form::Deferral>) {
     typename Form::Deferral deferred(DeferredReply(e, context));
     if constexpr (Form::kContext) {
-      return target.On(PassMessage<Form::kPass>(message), context, std::move(deferred));
+      return target.On(static_cast<Passed>(message), context, std::move(deferred));
     } else {
-      return target.On(PassMessage<Form::kPass>(message), std::move(deferred));
+      return target.On(static_cast<Passed>(message), std::move(deferred));
     }
   } else if constexpr (Form::kContext) {
-    return target.On(PassMessage<Form::kPass>(message), context);
+    return target.On(static_cast<Passed>(message), context);
   } else {
-    return target.On(PassMessage<Form::kPass>(message));
+    return target.On(static_cast<Passed>(message));
   }
 }
 
