@@ -313,7 +313,10 @@ quern_cc_library(
     src/cell/services.cc
     src/cell/waiting_messages.cc
     src/event/event_hub.cc
+    src/event/event_sinks.cc
     src/event/event_stream.cc
+    src/event/fan_out.cc
+    src/event/sink_list.cc
     src/grain/activation.cc
     src/grain/ask_batch.cc
     src/grain/deactivation.cc

@@ -14,7 +14,7 @@ endfunction()
 quern_runtime_test(
   NAME quern_runtime_test
   SRCS actor_test.cc ask_async_test.cc ask_race_test.cc ask_test.cc biased_lock_test.cc call_chain_test.cc cause_test.cc
-       conservation_test.cc magazine_test.cc mailbox_kinds_test.cc mailbox_test.cc network_port_test.cc points_elsewhere_test.cc
+       conservation_test.cc event_fan_out_test.cc magazine_test.cc mailbox_kinds_test.cc mailbox_test.cc network_port_test.cc points_elsewhere_test.cc
        reentrancy_test.cc scheduler_test.cc thread_ask_test.cc timer_wheel_test.cc uninterruptible_ask_test.cc
   DEPS quern::fibers)
 quern_test_unit(quern_runtime_test scheduler scheduler/admission_test.cc scheduler/available_cpus_test.cc scheduler/callback_wait_test.cc

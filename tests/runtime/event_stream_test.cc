@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -16,6 +17,7 @@
 #include <absl/synchronization/mutex.h>
 
 #include "collecting_logger.h"
+#include "event/event_hub.h"
 #include "quern/quern.h"
 #include "quern/testing/fake_clock.h"
 
@@ -276,18 +278,19 @@ TEST_F(EventStreamTest, AnEmptyRefCannotSubscribe) {
   EXPECT_TRUE(absl::IsInvalidArgument(events_.Subscribe<Shipped>(Ref<AuditApi>()).status()));
 }
 
+// A hub of its own, because a test cannot afford kEventSubscriptionsMax subscriptions.
 TEST_F(EventStreamTest, SubscriptionsAreBounded) {
-  std::vector<EventQueue<Shipped>> queues;
-  for (size_t i = 0; i < kEventSubscriptionsMax; ++i) {
-    queues.push_back(events_.Subscribe<Shipped>().value());
-  }
+  internal::EventHub hub(/*subscriptions_max=*/1);
+  const auto first = std::make_shared<internal::EventCallbackSink>(nullptr, nullptr);
+  const auto second = std::make_shared<internal::EventCallbackSink>(nullptr, nullptr);
+  ASSERT_TRUE(hub.Add(internal::kEventType<Shipped>, *first).ok());
 
-  const Status refused = events_.Subscribe<Unrelated>().status();
+  const Status refused = hub.Add(internal::kEventType<Unrelated>, *second);
   EXPECT_TRUE(absl::IsResourceExhausted(refused));
   EXPECT_NE(refused.message().find("let one actor subscribe and tell the others"),
             absl::string_view::npos);
-  queues.pop_back();
-  EXPECT_TRUE(events_.Subscribe<Unrelated>().ok());
+  hub.End(first);
+  EXPECT_TRUE(hub.Add(internal::kEventType<Unrelated>, *second).ok());
 }
 
 TEST_F(EventStreamTest, EachChangeInTheLifeOfAnActorIsPublished) {

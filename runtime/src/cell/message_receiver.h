@@ -43,6 +43,23 @@ class MessageReceiver : public Runnable {
   // Returns true while messages go straight into the queue, so that a chain costs one exchange.
   bool TakesChains() const final { return gate_.clear(); }
 
+  // Like Post() for a tell, after TakesChains() has returned true. Returns true if the cell was idle: the
+  // caller must then schedule it on the scheduler of its system. Thread-safe.
+  bool PostUnscheduled(Envelope* envelope) {
+    envelope->flags |= Envelope::kQueued;
+    if (!queue_.Push(envelope)) return false;
+    if (!closed()) return true;
+    DrainClosed();  // the cell has closed since TakesChains()
+    return false;
+  }
+  // For a sender to many cells, some time before it posts: these fetch the cell, and then the message behind
+  // which its own will be linked. The first does not read the cell. Thread-safe.
+  void PrefetchQueue() const {
+    PrefetchToWrite(&queue_);
+    PrefetchToRead(&gate_);
+  }
+  void PrefetchLastMessage() const { queue_.PrefetchLast(); }
+
   // Sends a tell of the runtime itself, past the capacity of a policy mailbox. A closed cell drops
   // it without a dead letter. Thread-safe.
   void PostPastBounds(Envelope* envelope);

@@ -3,185 +3,62 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/cleanup/cleanup.h>
 #include <absl/strings/str_cat.h>
 
-#include "base/describe_exception.h"
 #include "base/type_twin.h"
-#include "quern/runtime/check.h"
 #include "quern/runtime/internal/cause.h"
-#include "scheduler/admission.h"
-#include "scheduler/environment.h"
 #include "scheduler/own_thread.h"
-#include "scheduler/waiter.h"
-#include "scheduler/worker.h"
 
 namespace quern::internal {
 
-void EventSink::End() {
-  absl::MutexLock lock(&use_mutex_);
-  ended_ = true;
-  if (OwnThread::EndsProcess()) return;  // exit() was called in a callback, perhaps in this one
-  use_mutex_.Await(absl::Condition(+[](int* running) { return *running == 0; }, &running_));
-}
-
-// The filter is users' code, like the callback, so it is counted, too: both may use what is
-// destroyed after the subscription.
-bool EventSink::Offer(const AnyEvent& event) {
-  {
-    absl::MutexLock lock(&use_mutex_);
-    if (ended_) return false;
-    ++running_;
-  }
-  struct Leaving {
-    EventSink* sink;
-    ~Leaving() {
-      absl::MutexLock lock(&sink->use_mutex_);
-      --sink->running_;
-    }
-  } leaving{this};
-  EventTaken taken = EventTaken::kYes;
-  const std::exception_ptr thrown = Caught([&] {
-    if (filter_ == nullptr || filter_(event.get())) taken = Take(event);
-  });
-  if (thrown != nullptr || taken == EventTaken::kDropped) CountDrop();
-  return taken != EventTaken::kNoMore;
-}
-
-EventQueueSink::EventQueueSink(Environment* environment, AnyFilter filter, size_t capacity,
-                               Overflow overflow)
-    : EventSink(std::move(filter)),
-      environment_(environment),
-      capacity_(capacity),
-      overflow_(overflow) {
-  environment_->AddRef();
-}
-
-EventQueueSink::~EventQueueSink() { environment_->Release(); }
-
-EventTaken EventQueueSink::Take(const AnyEvent& event) {
-  Waiter* waiter = nullptr;
-  {
-    absl::MutexLock lock(&mutex_);
-    if (events_.size() >= capacity_) {
-      if (overflow_ == Overflow::kDropNewest) return EventTaken::kDropped;
-      events_.pop_front();
-      CountDrop();
-    }
-    events_.push_back(event);
-    waiter = std::exchange(waiting_, nullptr);
-  }
-  if (waiter != nullptr) waiter->Wake();
-  return EventTaken::kYes;
-}
-
-AnyEvent EventQueueSink::PopLocked() {
-  if (events_.empty()) return nullptr;
-  AnyEvent event = std::move(events_.front());
-  events_.pop_front();
-  return event;
-}
-
-// In a forked child no events are published, and the lock may have been held by a thread of the
-// parent.
-AnyEvent EventQueueSink::TryNext() {
-  if (environment_->forked()) return nullptr;
-  absl::MutexLock lock(&mutex_);
-  return PopLocked();
-}
-
-StatusOr<AnyEvent> EventQueueSink::Next(Duration timeout) {
-  static const char kStopped[] = "no more events: the system has stopped";
-  if (environment_->forked()) return environment_->Refused(absl::OkStatus());
-  Waiter waiter(environment_);
-  {
-    absl::MutexLock lock(&mutex_);
-    if (AnyEvent event = PopLocked(); event != nullptr) return event;
-    if (closed_) return absl::UnavailableError(kStopped);
-    QUERN_CHECK(waiting_ == nullptr);  // one reader at a time
-    waiting_ = &waiter;
-  }
-  Worker* worker = Worker::Current();
-  const Time now = worker == nullptr ? environment_->clock().Now() : worker->ReadClock();
-  const Time deadline = TimeAfter(now, timeout);
-  const Waiter::Outcome outcome = waiter.Wait(deadline, /*cancellable=*/true);
-  if (outcome != Waiter::Outcome::kWoken) {
-    if (!StopWaiting(&waiter)) {
-      waiter.Wait();
-    } else if (outcome == Waiter::Outcome::kTimedOut) {
-      return absl::DeadlineExceededError("no event arrived within the timeout");
-    } else {
-      return Admission::WhyCancelled("the actor that waits for an event is stopping");
-    }
-  }
-  absl::MutexLock lock(&mutex_);
-  if (AnyEvent event = PopLocked(); event != nullptr) return event;
-  return absl::UnavailableError(kStopped);
-}
-
-bool EventQueueSink::StopWaiting(Waiter* waiter) {
-  absl::MutexLock lock(&mutex_);
-  if (waiting_ != waiter) return false;
-  waiting_ = nullptr;
-  return true;
-}
-
-void EventQueueSink::Close() {
-  Waiter* waiter = nullptr;
-  {
-    absl::MutexLock lock(&mutex_);
-    closed_ = true;
-    waiter = std::exchange(waiting_, nullptr);
-  }
-  if (waiter != nullptr) waiter->Wake();
-}
-
-EventTaken EventCallbackSink::Take(const AnyEvent& event) { return callback_(event.get()); }
-
-void EventCallbackSink::Close() {
-  absl::MutexLock lock(&use_mutex_);
-  ended_ = true;
-}
-
-bool EventCallbackSink::active() const {
-  absl::MutexLock lock(&use_mutex_);
-  return !ended_;
-}
-
-Status EventHub::Add(const EventType& type, std::shared_ptr<EventSink> sink) {
+Status EventHub::Add(const EventType& type, EventSink& sink) {
   absl::MutexLock lock(&mutex_);
   if (closed_) return StopError("subscribe: the system has stopped");
-  if (count_ >= kEventSubscriptionsMax) {
+  if (count_ >= subscriptions_max_) {
     return absl::ResourceExhaustedError(absl::StrCat(
-        "subscribe: the system has ", kEventSubscriptionsMax,
+        "subscribe: the system has ", subscriptions_max_,
         " subscriptions already, the maximum; let one actor subscribe and tell the others"));
   }
-  auto entry = std::find_if(entries_.begin(), entries_.end(),
-                            [&](const Entry& e) { return e.type == &type; });
+  auto entry = std::ranges::find(entries_, &type, &Entry::type);
   if (entry == entries_.end()) {
-    entry = entries_.insert(entry, {&type, std::make_shared<const Sinks>()});
+    entry = entries_.insert(entry, {&type, {}});
+    NoteWanted();
   }
-  auto sinks = std::make_shared<Sinks>(*entry->sinks);
-  sinks->push_back(std::move(sink));
-  entry->sinks = std::move(sinks);
+  sink.listing() = {&type, ++last_serial_};
+  entry->sinks.Add(&sink, last_serial_, sink.local_actor());
   ++count_;
-  NoteWanted();
   return absl::OkStatus();
 }
 
-void EventHub::Remove(const EventSink* sink) {
-  std::shared_ptr<const Sinks> former;  // destroyed after the lock is released
-  absl::MutexLock lock(&mutex_);
-  for (Entry& entry : entries_) {
-    auto left = std::make_shared<Sinks>(*entry.sinks);
-    if (std::erase_if(*left, [&](const auto& s) { return s.get() == sink; }) == 0) continue;
-    --count_;
-    former = std::exchange(entry.sinks, std::move(left));
-    if (entry.sinks->empty()) {
-      std::erase_if(entries_, [](const Entry& e) { return e.sinks->empty(); });
-    }
-    NoteWanted();
+void EventHub::End(std::shared_ptr<EventSink> sink) {
+  const std::vector<const SinkReader*> readers = Remove(*sink);
+  if (readers.empty()) return;
+  if (OwnThread::EndsProcess()) {  // exit() was called in a callback, perhaps in this one
+    absl::MutexLock lock(&mutex_);
+    left_at_exit_.push_back(std::move(sink));
     return;
   }
+  SinkReader::Fence();
+  for (const SinkReader* reader : readers) reader->AwaitLeft(sink->listing().serial);
+}
+
+std::vector<const SinkReader*> EventHub::Remove(EventSink& sink) {
+  const auto [type, serial] = sink.listing();
+  absl::MutexLock lock(&mutex_);
+  const auto entry = std::ranges::find(entries_, type, &Entry::type);
+  if (entry != entries_.end() && entry->sinks.Remove(serial)) {
+    --count_;
+    if (entry->sinks.empty()) {
+      entries_.erase(entry);
+      NoteWanted();
+    }
+  }
+  std::vector<const SinkReader*> inside;
+  for (const auto& reader : readers_) {
+    if (reader->Remove(serial)) inside.push_back(reader.get());
+  }
+  return inside;
 }
 
 void EventHub::NoteWanted() {
@@ -190,39 +67,53 @@ void EventHub::NoteWanted() {
   wanted.store(bits, std::memory_order_relaxed);
 }
 
-bool EventHub::Deliver(const EventType& type, const AnyEvent& event) {
+SinkReader* EventHub::BeginReading(const SinkList& sinks) {
+  auto idle = std::ranges::find_if(readers_, [](const auto& reader) { return !reader->busy(); });
+  if (idle == readers_.end()) idle = readers_.insert(idle, std::make_unique<SinkReader>());
+  (*idle)->Begin(sinks);
+  return idle->get();
+}
+
+bool EventHub::Deliver(const EventType& type, FanOut& out) {
   bool has_twin = false;
-  std::shared_ptr<const Sinks> sinks;
+  SinkReader* reader = nullptr;
   {
     absl::MutexLock lock(&mutex_);
     for (const Entry& entry : entries_) {
       if (entry.type == &type) {
-        sinks = entry.sinks;
+        reader = BeginReading(entry.sinks);
       } else if (AreTwins(entry.type->name, type.name)) {
         has_twin = true;
       }
     }
   }
-  if (sinks == nullptr) return !has_twin;
-  for (const auto& sink : *sinks) {
-    if (sink->Offer(event)) continue;
+  if (reader == nullptr) return !has_twin;
+  const absl::Cleanup end = [reader] { reader->End(); };
+  for (size_t i = 0, size = reader->size(); i < size; ++i) {
+    reader->Prefetch(i);
+    EventSink* const sink = reader->Enter(i);
+    if (sink == nullptr || sink->Offer(out)) continue;
     sink->Close();
-    Remove(sink.get());
+    Remove(*sink);
   }
   return !has_twin;
 }
 
 void EventHub::Close() {
-  std::vector<Entry> entries;
+  std::vector<SinkReader*> readers;
   {
     absl::MutexLock lock(&mutex_);
     closed_ = true;
-    entries.swap(entries_);
+    for (const Entry& entry : entries_) readers.push_back(BeginReading(entry.sinks));
+    entries_.clear();
     count_ = 0;
     NoteWanted();
   }
-  for (const Entry& entry : entries) {
-    for (const auto& sink : *entry.sinks) sink->Close();
+  for (SinkReader* reader : readers) {
+    for (size_t i = 0; i < reader->size(); ++i) {
+      if (EventSink* const sink = reader->Enter(i); sink != nullptr) sink->Close();
+    }
+    reader->End();
   }
 }
 

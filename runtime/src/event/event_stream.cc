@@ -1,8 +1,12 @@
 #include "quern/runtime/event_stream.h"
 
+#include <utility>
+
 #include <absl/strings/str_cat.h>
 
 #include "event/event_hub.h"
+#include "event/event_sinks.h"
+#include "event/fan_out.h"
 #include "scheduler/environment.h"
 #include "scheduler/output_gate.h"
 
@@ -12,9 +16,7 @@ namespace internal {
 template <typename Sink>
 void EventLink<Sink>::Leave() {
   if (sink_ == nullptr) return;
-  hub_->Remove(sink_.get());
-  sink_->End();
-  sink_.reset();
+  hub_->End(std::exchange(sink_, nullptr));
 }
 
 template <typename Sink>
@@ -23,7 +25,7 @@ uint64_t EventLink<Sink>::dropped() const {
 }
 
 template class EventLink<EventQueueSink>;
-template class EventLink<EventCallbackSink>;
+template class EventLink<EventSink>;
 
 StatusOr<AnyEvent> PulledEvents::Next(Duration timeout) { return sink_->Next(timeout); }
 AnyEvent PulledEvents::TryNext() { return sink_->TryNext(); }
@@ -32,7 +34,9 @@ AnyEvent PulledEvents::TryNext() { return sink_->TryNext(); }
 bool EventSubscription::active() const { return sink_ != nullptr && sink_->active(); }
 
 EventStream::EventStream(internal::Environment* environment)
-    : environment_(environment), hub_(std::make_shared<internal::EventHub>()), flags_(*hub_) {}
+    : environment_(environment),
+      hub_(std::make_shared<internal::EventHub>(kEventSubscriptionsMax)),
+      flags_(*hub_) {}
 
 EventStream::~EventStream() { Close(); }
 
@@ -47,7 +51,7 @@ StatusOr<internal::PulledEvents> EventStream::Pull(const internal::EventType& ty
   }
   auto sink = std::make_shared<internal::EventQueueSink>(environment_, std::move(filter), capacity,
                                                          overflow);
-  if (Status added = hub_->Add(type, sink); !added.ok()) return added;
+  if (Status added = hub_->Add(type, *sink); !added.ok()) return added;
   return internal::PulledEvents(hub_, std::move(sink));
 }
 
@@ -55,7 +59,19 @@ StatusOr<EventSubscription> EventStream::Call(const internal::EventType& type,
                                               internal::AnyFilter filter,
                                               internal::AnyCallback callback) {
   auto sink = std::make_shared<internal::EventCallbackSink>(std::move(filter), std::move(callback));
-  if (Status added = hub_->Add(type, sink); !added.ok()) return added;
+  if (Status added = hub_->Add(type, *sink); !added.ok()) return added;
+  return EventSubscription(hub_, std::move(sink));
+}
+
+StatusOr<EventSubscription> EventStream::Tell(const internal::EventType& type,
+                                              internal::AnyFilter filter,
+                                              internal::CellPtr<internal::Cell> cell,
+                                              const internal::EventForm& form) {
+  auto* local = dynamic_cast<internal::MessageReceiver*>(cell.get());
+  if (local != nullptr && &local->environment() != environment_) local = nullptr;
+  auto sink = std::make_shared<internal::EventActorSink>(
+      std::move(filter), internal::EventTarget{std::move(cell), local, &form});
+  if (Status added = hub_->Add(type, *sink); !added.ok()) return added;
   return EventSubscription(hub_, std::move(sink));
 }
 
@@ -65,8 +81,10 @@ void EventStream::Deliver(const internal::EventType& type, internal::AnyEvent ev
       if (saved.ok()) Deliver(type, std::move(event));
     });
   }
-  if (!hub_->Deliver(type, event))
-    environment_->NoteTwin("a subscription receives no events", type.name);
+  internal::FanOut out(*environment_, event);
+  if (hub_->Deliver(type, out)) return;
+  out.Pause();
+  environment_->NoteTwin("a subscription receives no events", type.name);
 }
 
 }  // namespace quern

@@ -87,6 +87,11 @@ class Mailbox {
     PrefetchToRead(stub());
   }
 
+  // Fetches the node to which the next Push() writes. Thread-safe.
+  void PrefetchLast() const {
+    PrefetchToWrite(Node(head_.load(std::memory_order_relaxed) & ~kIdle));
+  }
+
   // Returns true if the mailbox is empty and no thread has the right to consume. Thread-safe.
   bool Idle() const { return (head_.load(std::memory_order_acquire) & kIdle) != 0; }
 

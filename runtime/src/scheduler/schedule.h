@@ -40,6 +40,18 @@ inline void Scheduler::ScheduleUnstarted(Runnable* cell) {
   worker != nullptr ? worker->Schedule(cell) : Inject(cell);
 }
 
+inline void Scheduler::ScheduleAll(CellList* cells) {
+  constexpr size_t kFew =
+      4;  // cells; these may stay on the worker, or go straight to a spinning one
+  const bool all_busy = Worker::CurrentOf(*this) != nullptr && !idle_workers().any();
+  if (cells->size() <= kFew || all_busy || driver_ != nullptr) {
+    while (Runnable* cell = cells->PopFront()) Schedule(cell);
+    return;
+  }
+  injected_.Push(cells);
+  waker_.WakeOne();
+}
+
 [[gnu::always_inline]] inline void Runnable::Wake() {
   constexpr uint8_t kSpecial = CellGate::kClosed | CellGate::kReentrant | CellGate::kDispatched;
   if ((gate_.bits() & kSpecial) != 0) [[unlikely]] {

@@ -61,6 +61,8 @@ class Scheduler {
   // Thread-safe.
   void Schedule(Runnable* cell);
   void ScheduleUnstarted(Runnable* cell);  // for its first turn
+  // Like Schedule() for all of `cells`, with one lock for those that go to the shared queue.
+  void ScheduleAll(CellList* cells);
   // Hands a ready cell to a spinning worker, or else pushes it to the shared queue. Thread-safe.
   void Inject(Runnable* cell);
 

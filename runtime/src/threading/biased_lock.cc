@@ -13,11 +13,15 @@ bool BiasedLock::Available() {
   return available;
 }
 
+bool BiasedLock::FenceAllThreads() {
+  return syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) == 0;
+}
+
 bool BiasedLock::TryLockOther() {
   if (!Available() || wanted_.exchange(true, std::memory_order_acq_rel)) return false;
   // After the barrier either the owner's next lock() sees wanted_, or we see its busy_ here.
   // Acquire pairs with the release in unlock(): we see what the owner wrote.
-  if (syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) == 0) {
+  if (FenceAllThreads()) {
     for (int i = 0; i < kTries; ++i) {
       if (!busy_.load(std::memory_order_acquire)) return true;
     }

@@ -27,6 +27,10 @@ class BiasedLock {
   // process registers once.
   static bool Available();
 
+  // Runs the processor's fence on each thread of the process. Returns false if the kernel refuses. Needs
+  // Available().
+  static bool FenceAllThreads();
+
   // The owner's side. The names are those that std::lock_guard calls.
   void lock() {
     busy_.store(true, std::memory_order_relaxed);

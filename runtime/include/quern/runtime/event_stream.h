@@ -18,6 +18,9 @@
 // destroy their own subscription. If one throws, the event is dropped and counted. Queues are
 // bounded, and the events that they drop are counted, too.
 //
+// The subscribers share one constant value, which they may read at the same time: an event must not have a
+// `mutable` member that they change. A handler that takes the event by value or as E&& gets its own copy.
+//
 // A library that is compiled with hidden visibility has types of its own: subscribers to the
 // program's type of the same name do not get its events. The log says so once.
 
@@ -30,6 +33,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <new>
 #include <optional>
 #include <string_view>
 #include <type_traits>
@@ -75,12 +79,26 @@ inline constexpr EventType kEventType{TypeName<E>(), EventBit(TypeName<E>())};
 
 using AnyEvent = std::shared_ptr<const void>;  // one copy for all subscribers
 using AnyFilter = std::function<bool(const void*)>;
-enum class EventTaken : uint8_t { kYes, kDropped, kNoMore };
-using AnyCallback = std::function<EventTaken(const void*)>;
+using AnyCallback = std::function<void(const void*)>;
+
+// Describes the message that carries an event to an actor.
+struct EventForm {
+  const Signature* signature;
+  CopyMessage copy;
+  uint16_t index;       // in the actor's Api
+  uint8_t block_class;  // of an envelope with a copy
+  bool shared;
+};
+
+template <typename E, typename Api, typename S = SignatureFor<Api, E>>
+inline constexpr EventForm kEventForm{
+    &kSignature<S>, [](const void* from, void* to) { ::new (to) E(*static_cast<const E*>(from)); },
+    IndexIn<S>(static_cast<const SignaturesOf<Api>*>(nullptr)),
+    ShapeOf(kSignature<S>, /*ask=*/false).block_class, kIsWorthSharing<E>};
 
 class EventHub;
 class EventQueueSink;
-class EventCallbackSink;
+class EventSink;
 
 struct EventHubFlags {
   std::atomic<uint64_t> wanted{0};
@@ -166,7 +184,7 @@ class EventQueue {
 
 // A subscription that passes events to a callback or to an actor's mailbox. Movable. Once its
 // destructor has returned, the callback does not run any more; the callback must not destroy it.
-class EventSubscription : public internal::EventLink<internal::EventCallbackSink> {
+class EventSubscription : public internal::EventLink<internal::EventSink> {
  public:
   using EventLink::EventLink;
 
@@ -184,8 +202,7 @@ class EventStream {
   EventStream& operator=(const EventStream&) = delete;
 
   // Subscribes to events that are pulled from the returned queue. Thread-safe.
-  //   RESOURCE_EXHAUSTED  There are kEventSubscriptionsMax subscriptions already. Let one actor
-  //                       subscribe and tell the others, for example through a router (router.h).
+  //   RESOURCE_EXHAUSTED  There are kEventSubscriptionsMax subscriptions already.
   //   INVALID_ARGUMENT    The capacity is 0 or above kEventQueueMax.
   //   UNAVAILABLE         The system has stopped.
   template <typename E>
@@ -205,7 +222,6 @@ class EventStream {
     return Call(internal::kEventType<E>, internal::EraseFilter<E>(std::move(options.filter)),
                 [callback = std::move(callback)](const void* e) mutable {
                   callback(*static_cast<const E*>(e));
-                  return internal::EventTaken::kYes;
                 });
   }
 
@@ -216,13 +232,8 @@ class EventStream {
     requires Accepts<Api, E>
   StatusOr<EventSubscription> Subscribe(Ref<Api> ref, SubscribeOptions<E> options = {}) {
     if (!ref) return absl::InvalidArgumentError("subscribe: the Ref is empty");
-    return Call(internal::kEventType<E>, internal::EraseFilter<E>(std::move(options.filter)),
-                [ref = std::move(ref)](const void* e) {
-                  const TellResult result = ref.Tell(E(*static_cast<const E*>(e)));
-                  if (result == TellResult::kAccepted) return internal::EventTaken::kYes;
-                  return result == TellResult::kStopped ? internal::EventTaken::kNoMore
-                                                        : internal::EventTaken::kDropped;
-                });
+    return Tell(internal::kEventType<E>, internal::EraseFilter<E>(std::move(options.filter)),
+                ref.cell(), internal::kEventForm<std::remove_cv_t<E>, Api>);
   }
 
   // Delivers `event` to all subscribers of its type. Thread-safe. Never suspends.
@@ -257,6 +268,9 @@ class EventStream {
                                         size_t capacity, Overflow overflow);
   StatusOr<EventSubscription> Call(const internal::EventType& type, internal::AnyFilter filter,
                                    internal::AnyCallback callback);
+  StatusOr<EventSubscription> Tell(const internal::EventType& type, internal::AnyFilter filter,
+                                   internal::CellPtr<internal::Cell> cell,
+                                   const internal::EventForm& form);
   void Deliver(const internal::EventType& type, internal::AnyEvent event);
 
   internal::Environment* const environment_;

@@ -63,8 +63,8 @@ inline constexpr size_t kFairSendersMax = 1024;     // with a queue each; the re
 inline constexpr Duration kDeadLetterLogEvery = std::chrono::seconds(10);  // per group
 inline constexpr size_t kEventQueueDefault = 1024;  // events that a subscription keeps
 inline constexpr size_t kEventQueueMax = 1u << 20;
-inline constexpr size_t kEventSubscriptionsMax = 1024;  // per system
-inline constexpr size_t kSenderEpochsMax = 65536;       // grains whose highest epoch is remembered
+inline constexpr size_t kEventSubscriptionsMax = 1u << 20;  // per system
+inline constexpr size_t kSenderEpochsMax = 65536;    // grains whose highest epoch is remembered
 inline constexpr size_t kEndedEpochsMax = 65536;     // grains that were here, with their last epoch
 inline constexpr size_t kGrainWaitingMax = 100'000;  // messages for a grain that deactivates
 // Rounds in which a stopping system deactivates its grains, which may activate each other again.
