@@ -215,6 +215,28 @@ TEST_F(EventFanOutTest, EventsKeepTheirOrderWithTheTellsOfTheirPublisher) {
   EXPECT_THAT(SeenBy(readers), ElementsAre("012345678"));
 }
 
+// The tells to `gone` are held until it has stopped. Their dead letters cause tells that are held in turn.
+TEST_F(EventFanOutTest, TheTellsOfADeadLetterCallbackDoNotAttractThoseOfTheHandler) {
+  const auto gone = system_.Spawn<Reader>("gone").value();
+  const auto auditor = system_.Spawn<Reader>("auditor").value();
+  const auto next = system_.Spawn<Reader>("next").value();
+  system_.WaitUntilQuiet();
+  std::atomic<bool> stopped{false};
+  const auto stops = events_.Subscribe<ActorStopped>([&](const ActorStopped&) { stopped = true; });
+  const auto letters = events_.Subscribe<DeadLetter>([&](const DeadLetter&) {
+    for (int i = 0; i < 6; ++i) auditor.Tell(Tick{0});
+  });
+
+  InAHandler([&](Context&) {
+    for (int i = 0; i < 6; ++i) gone.Tell(Tick{0});
+    gone.Stop();
+    while (!stopped) std::this_thread::yield();
+    for (int i = 0; i < 7; ++i) next.Tell(Tick{i});
+  });
+
+  EXPECT_THAT(SeenBy({next}), ElementsAre("0123456"));
+}
+
 TEST_F(EventFanOutTest, EventsCarryTheHeadersOfTheirPublisher) {
   const auto readers = Readers<Tick>(2);
 

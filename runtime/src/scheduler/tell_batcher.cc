@@ -38,7 +38,15 @@ TellResult TellBatcher::TellAgain(Cell* to, Envelope* envelope) {
   return TellResult::kAccepted;
 }
 
+// A refused chain becomes dead letters, and what their subscribers are told may be held in turn. None of that
+// may stay, because the caller goes on with another target.
 void TellBatcher::Push() {
+  do {
+    PushOnce();
+  } while (target_.load(std::memory_order_acquire) != nullptr);
+}
+
+void TellBatcher::PushOnce() {
   CellPtr<Cell> target;
   MailboxNode* first = nullptr;
   MailboxNode* last = nullptr;

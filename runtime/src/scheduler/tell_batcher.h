@@ -73,6 +73,7 @@ class TellBatcher {
 
   TellResult TellAgain(Cell* to, Envelope* envelope);
   void Push();
+  void PushOnce();
 
   const Cell* to_ = nullptr;  // the last target; only compared, never dereferenced
   int told_ = 0;
