@@ -312,6 +312,8 @@ quern_cc_library(
     src/cell/refusals.cc
     src/cell/services.cc
     src/cell/waiting_messages.cc
+    src/event/audience.cc
+    src/event/event_envelopes.cc
     src/event/event_hub.cc
     src/event/event_sinks.cc
     src/event/event_stream.cc

@@ -215,6 +215,75 @@ TEST_F(EventFanOutTest, EventsKeepTheirOrderWithTheTellsOfTheirPublisher) {
   EXPECT_THAT(SeenBy(readers), ElementsAre("012345678"));
 }
 
+TEST_F(EventFanOutTest, ARowOfEventsArrivesInOrderBeforeTheReplyOfItsHandler) {
+  const auto readers = Readers<Report>(300);
+  std::string all;
+
+  InAHandler([&](Context&) {
+    for (int i = 0; i < 150; ++i) {
+      all += std::to_string(i);
+      events_.Publish(Report(&copies_, std::to_string(i)));
+      if (i != 100) continue;
+      all += "-";
+      for (const auto& reader : readers) reader.Tell(Report(&copies_, "-"));
+    }
+  });
+
+  EXPECT_THAT(SeenBy(readers), Each(all));
+  system_.WaitUntilQuiet();
+  EXPECT_EQ(copies_.made, 0);
+  EXPECT_EQ(copies_.alive, 0);
+}
+
+TEST_F(EventFanOutTest, AnActorGetsThePartOfARowDuringWhichItIsSubscribed) {
+  const auto readers = Readers<Tick>(20);
+  const auto late = system_.Spawn<Reader>("late").value();
+
+  InAHandler([&](Context&) {
+    for (int i = 0; i < 10; ++i) {
+      if (i == 6) subscriptions_.front() = {};
+      if (i == 8) subscriptions_.push_back(events_.Subscribe<Tick>(late).value());
+      events_.Publish(Tick{i});
+    }
+  });
+
+  EXPECT_THAT(SeenBy({readers[0], readers[1], late}), ElementsAre("012345", "0123456789", "89"));
+}
+
+TEST_F(EventFanOutTest, ARowOfEventsArrivesBeforeAnEventOfAnotherType) {
+  const auto readers = Readers<Tick>(20);
+  auto done = events_.Subscribe<Seen>().value();
+  absl::Notification checked;
+
+  system_.Spawn<Reader>("publisher").value().Tell(Script{[&](Context&) {
+    for (int i = 0; i < 10; ++i) events_.Publish(Tick{i});
+    events_.Publish(Seen{});
+    checked.WaitForNotification();
+  }});
+  EXPECT_TRUE(done.Next().ok());
+
+  EXPECT_THAT(SeenBy(readers), Each("0123456789"));
+  checked.Notify();
+  system_.WaitUntilQuiet();
+}
+
+TEST_F(EventFanOutTest, ASubscriptionEndsIfItsActorStopsDuringARow) {
+  const auto readers = Readers<Tick>(20);
+  std::atomic<bool> stopped{false};
+  const auto stops = events_.Subscribe<ActorStopped>([&](const ActorStopped&) { stopped = true; });
+
+  InAHandler([&](Context&) {
+    for (int i = 0; i < 10; ++i) {
+      if (i == 6) readers[0].Stop();
+      while (i == 6 && !stopped) std::this_thread::yield();
+      events_.Publish(Tick{i});
+    }
+  });
+
+  EXPECT_FALSE(subscriptions_[0].active());
+  EXPECT_THAT(SeenBy({readers[1]}), ElementsAre("0123456789"));
+}
+
 // The tells to `gone` are held until it has stopped. Their dead letters cause tells that are held in turn.
 TEST_F(EventFanOutTest, TheTellsOfADeadLetterCallbackDoNotAttractThoseOfTheHandler) {
   const auto gone = system_.Spawn<Reader>("gone").value();

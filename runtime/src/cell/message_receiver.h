@@ -43,11 +43,10 @@ class MessageReceiver : public Runnable {
   // Returns true while messages go straight into the queue, so that a chain costs one exchange.
   bool TakesChains() const final { return gate_.clear(); }
 
-  // Like Post() for a tell, after TakesChains() has returned true. Returns true if the cell was idle: the
-  // caller must then schedule it on the scheduler of its system. Thread-safe.
-  bool PostUnscheduled(Envelope* envelope) {
-    envelope->flags |= Envelope::kQueued;
-    if (!queue_.Push(envelope)) return false;
+  // Like PostChain() for tells with kQueued, after TakesChains() has returned true. Returns true if the cell
+  // was idle: the caller must then schedule it on the scheduler of its system. Thread-safe.
+  bool PostUnscheduled(Envelope* first, Envelope* last) {
+    if (!queue_.Push(first, last)) return false;
     if (!closed()) return true;
     DrainClosed();  // the cell has closed since TakesChains()
     return false;

@@ -13,6 +13,7 @@
 namespace quern::internal {
 
 Status EventHub::Add(const EventType& type, EventSink& sink) {
+  CellPtr<Audience> former;  // destroyed after the lock is released
   absl::MutexLock lock(&mutex_);
   if (closed_) return StopError("subscribe: the system has stopped");
   if (count_ >= subscriptions_max_) {
@@ -22,11 +23,13 @@ Status EventHub::Add(const EventType& type, EventSink& sink) {
   }
   auto entry = std::ranges::find(entries_, &type, &Entry::type);
   if (entry == entries_.end()) {
-    entry = entries_.insert(entry, {&type, {}});
+    entry = entries_.insert(entry, Entry{&type});
     NoteWanted();
   }
   sink.listing() = {&type, ++last_serial_};
   entry->sinks.Add(&sink, last_serial_, sink.local_actor());
+  entry->taking_chains += sink.takes_chains() ? 1 : 0;
+  former = std::move(entry->audience);
   ++count_;
   return absl::OkStatus();
 }
@@ -45,10 +48,13 @@ void EventHub::End(std::shared_ptr<EventSink> sink) {
 
 std::vector<const SinkReader*> EventHub::Remove(EventSink& sink) {
   const auto [type, serial] = sink.listing();
+  CellPtr<Audience> former;  // destroyed after the lock is released
   absl::MutexLock lock(&mutex_);
   const auto entry = std::ranges::find(entries_, type, &Entry::type);
   if (entry != entries_.end() && entry->sinks.Remove(serial)) {
     --count_;
+    entry->taking_chains -= sink.takes_chains() ? 1 : 0;
+    former = std::move(entry->audience);
     if (entry->sinks.empty()) {
       entries_.erase(entry);
       NoteWanted();
@@ -99,13 +105,30 @@ bool EventHub::Deliver(const EventType& type, FanOut& out) {
   return !has_twin;
 }
 
+CellPtr<Audience> EventHub::AudienceOf(const EventType& type) {
+  absl::MutexLock lock(&mutex_);
+  const auto entry = std::ranges::find(entries_, &type, &Entry::type);
+  if (entry == entries_.end() || entry->taking_chains < Audience::kSinksMin ||
+      entry->taking_chains != entry->sinks.size()) {
+    return {};
+  }
+  if (!entry->audience) {
+    Audience::Sinks sinks;
+    sinks.reserve(entry->sinks.size());
+    entry->sinks.ForEach([&](EventSink& sink) { sinks.push_back(sink.shared_from_this()); });
+    entry->audience = CellPtr<Audience>::Adopt(new Audience(std::move(sinks)));
+  }
+  return entry->audience;
+}
+
 void EventHub::Close() {
+  std::vector<Entry> entries;
   std::vector<SinkReader*> readers;
   {
     absl::MutexLock lock(&mutex_);
     closed_ = true;
     for (const Entry& entry : entries_) readers.push_back(BeginReading(entry.sinks));
-    entries_.clear();
+    entries.swap(entries_);
     count_ = 0;
     NoteWanted();
   }

@@ -13,6 +13,7 @@
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
 
+#include "event/audience.h"
 #include "event/event_sinks.h"
 #include "event/fan_out.h"
 #include "event/sink_list.h"
@@ -30,17 +31,21 @@ class EventHub : public EventHubFlags {
   //   UNAVAILABLE         the system has stopped
   Status Add(const EventType& type, EventSink& sink);
   // Ends a subscription. Blocks the thread while a publisher is in it. Its filter and callback do not run
-  // afterwards, and its actor is told nothing, even by a publisher that has begun already.
+  // afterwards, even for a publisher that has begun already. Its actor gets only what an Audience holds.
   void End(std::shared_ptr<EventSink> sink);
   // Passes the event to all subscribers of its type. Returns false if there are also subscriptions to
   // a different type with the same name (type_twin.h).
   bool Deliver(const EventType& type, FanOut& out);
+  // Returns the subscribers of a type as an Audience, or null if they cannot be one.
+  CellPtr<Audience> AudienceOf(const EventType& type);
   void Close();
 
  private:
   struct Entry {
     const EventType* type;
-    SinkList sinks;
+    SinkList sinks = {};
+    size_t taking_chains = 0;         // the sinks with takes_chains()
+    CellPtr<Audience> audience = {};  // made when first needed; any change of `sinks` drops it
   };
 
   // Returns a reader that has begun with `sinks`.

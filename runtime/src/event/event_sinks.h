@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <utility>
 
 #include <absl/base/thread_annotations.h>
@@ -24,7 +25,7 @@ class Waiter;
 
 enum class EventTaken : uint8_t { kYes, kDropped, kNoMore };
 
-class EventSink {
+class EventSink : public std::enable_shared_from_this<EventSink> {
  public:
   virtual ~EventSink() = default;
 
@@ -48,6 +49,13 @@ class EventSink {
   // Returns the receiver if it is an actor of this system, else null.
   const MessageReceiver* local_actor() const { return target_.local; }
 
+  const EventTarget& target() const { return target_; }
+  // Returns true if events may be held for it: it has no filter, and its mailbox no limit.
+  bool takes_chains() const {
+    return !filtered_ && target_.local != nullptr && target_.local->policy_mailbox() == nullptr;
+  }
+  void CountDrop() { dropped_.fetch_add(1, std::memory_order_relaxed); }
+
   // The hub's name for the subscription. The hub sets it once.
   struct Listing {
     const EventType* type = nullptr;
@@ -61,8 +69,6 @@ class EventSink {
 
   virtual EventTaken Take(FanOut& out) = 0;
   virtual void OnClosed() {}
-  void CountDrop() { dropped_.fetch_add(1, std::memory_order_relaxed); }
-  const EventTarget& target() const { return target_; }
 
  private:
   bool Accepts(FanOut& out) const {

@@ -1,14 +1,18 @@
 #include "quern/runtime/event_stream.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
 
+#include "cell/turn.h"
+#include "event/audience.h"
 #include "event/event_hub.h"
 #include "event/event_sinks.h"
 #include "event/fan_out.h"
 #include "scheduler/environment.h"
 #include "scheduler/output_gate.h"
+#include "scheduler/worker.h"
 
 namespace quern {
 namespace internal {
@@ -81,10 +85,24 @@ void EventStream::Deliver(const internal::EventType& type, internal::AnyEvent ev
       if (saved.ok()) Deliver(type, std::move(event));
     });
   }
+  // A handler's first events in a row go out at once, as its tells do, and the next ones in chains.
+  constexpr int kAtOnce = internal::TellBatcher::kToldAtOnce;
+  const internal::Turn* const turn = internal::CurrentTurn();
+  internal::TellBatcher* const tells = turn == nullptr ? nullptr : &turn->worker->tells();
+  const int in_a_row = tells == nullptr ? 0 : tells->PostsInARow(&type);
+  if (in_a_row == kAtOnce && turn->envelope != nullptr && internal::SendsPlainTells(*turn)) {
+    if (const auto audience = hub_->AudienceOf(type)) {
+      turn->effects.NoteAction();
+      return tells->Hold(&type, audience.get(),
+                         internal::Audience::Envelop(std::move(event), turn->cell_id));
+    }
+  }
+  if (tells != nullptr) tells->Flush();  // a subscriber may expect that earlier events have arrived
   internal::FanOut out(*environment_, event);
-  if (hub_->Deliver(type, out)) return;
+  const bool has_twin = !hub_->Deliver(type, out);
   out.Pause();
-  environment_->NoteTwin("a subscription receives no events", type.name);
+  if (has_twin) environment_->NoteTwin("a subscription receives no events", type.name);
+  if (tells != nullptr) tells->SetPostsInARow(&type, std::min(in_a_row + 1, kAtOnce));
 }
 
 }  // namespace quern

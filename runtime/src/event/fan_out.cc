@@ -1,7 +1,6 @@
 #include "event/fan_out.h"
 
 #include "cell/turn.h"
-#include "memory/thread_blocks.h"
 #include "scheduler/output_gate.h"
 #include "scheduler/schedule.h"
 #include "scheduler/thread_headers.h"
@@ -9,25 +8,15 @@
 
 namespace quern::internal {
 
-FanOut::~FanOut() {
-  Pause();
-  if (users_left_ != 0) shared_->Release(users_left_);
-}
-
-void* FanOut::NewRareBlock(uint8_t block_class) const {
-  if (Worker::Current() == nullptr && ThreadBlocks::Count(block_class) == 0 && left_ != 0) {
-    MagazineDepot& depot = environment_.scheduler().depot();
-    if (depot.Has(block_class)) ThreadBlocks::Refill(depot);
-  }
-  return AllocateBlock(BlockBytes(block_class), block_class);
+bool SendsPlainTells(const Turn& turn) {
+  return turn.headers.empty() && turn.keys == nullptr && ClosedGateOf(&turn) == nullptr;
 }
 
 // The conditions are those under which PostTell() only sets the sender and posts.
 bool FanOut::BeginBatch() {
   if (Worker* const worker = Worker::Current(); worker != nullptr) {
     const auto* const turn = static_cast<const Turn*>(worker->turn());
-    if (turn == nullptr || !turn->headers.empty()) return false;
-    if (turn->keys != nullptr || ClosedGateOf(turn) != nullptr) return false;
+    if (turn == nullptr || !SendsPlainTells(*turn)) return false;
     turn->effects.NoteAction();
     worker->tells().End();  // the handler's earlier tells must not be overtaken
     sender_id_ = turn->cell_id;

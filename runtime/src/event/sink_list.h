@@ -37,6 +37,14 @@ struct SinkSlot {
 class SinkList {
  public:
   bool empty() const { return live_ == 0; }
+  size_t size() const { return live_; }
+  // Calls `visit` with each sink, in order.
+  template <typename F>
+  void ForEach(const F& visit) const {
+    for (const SinkSlot& slot : std::span(*slots_).first(used_)) {
+      if (EventSink* const sink = slot.sink.load(std::memory_order_relaxed)) visit(*sink);
+    }
+  }
 
   // `serial` is higher than all before it, and not 0.
   void Add(EventSink* sink, uint64_t serial, const MessageReceiver* actor);

@@ -131,6 +131,12 @@ bool TryToClearDeferred(Envelope* envelope, uint32_t* state, uint32_t bits) {
   FinishReply(ask);
 }
 
+// The asker may expect that what the handler has told or published is in the mailboxes.
+[[gnu::noinline]] void FinishReplyAfterTells(Envelope* ask, Worker& worker) {
+  worker.tells().Flush();
+  FinishReply(ask);
+}
+
 Envelope* MakeIn(void* memory, const Signature& signature, uint16_t index_hint,
                  EnvelopeShape shape) {
   auto* envelope = ::new (memory) Envelope(&signature, index_hint, shape);
@@ -219,9 +225,13 @@ const Status& StatusInSlot(const void* slot) {
 
 // Each ask passes here, so the usual path calls no other function.
 void FinishReply(Envelope* envelope) {
-  const Worker* const worker = Worker::Current();
+  Worker* const worker = Worker::Current();
   ScheduledTurn* const turn = worker == nullptr ? nullptr : worker->turn();
-  if (turn == nullptr || turn->output == nullptr) return envelope->ask().completion->Done();
+  if (turn == nullptr) return envelope->ask().completion->Done();
+  if (worker->tells().holds()) [[unlikely]] {
+    return FinishReplyAfterTells(envelope, *worker);
+  }
+  if (turn->output == nullptr) return envelope->ask().completion->Done();
   if (turn->ending != nullptr && envelope == turn->envelope) [[unlikely]] {
     return FinishReplyAfterEnding(envelope, *turn);
   }

@@ -43,7 +43,7 @@ TellResult TellBatcher::TellAgain(Cell* to, Envelope* envelope) {
 void TellBatcher::Push() {
   do {
     PushOnce();
-  } while (target_.load(std::memory_order_acquire) != nullptr);
+  } while (holds());
 }
 
 void TellBatcher::PushOnce() {

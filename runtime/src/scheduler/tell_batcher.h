@@ -1,6 +1,6 @@
 // Batches consecutive tells of a running handler to the same actor. The first kToldAtOnce messages
 // are posted at once. The following ones are held and posted as one chain when there are kHeldMax
-// of them, or when the handler tells or asks another actor, suspends or ends. A chain costs one
+// of them, or when the handler tells or asks another actor, replies, suspends or ends. A chain costs one
 // exchange on the mailbox's contended word, whatever its length.
 //
 // Without batching, sender and receiver compete for that word, and tells run at about half the
@@ -36,6 +36,9 @@ inline void SetNamed(Envelope& envelope, const Envelope& behind) {
 
 class TellBatcher {
  public:
+  static constexpr int kToldAtOnce = 4;
+  static constexpr int kHeldMax = 64;
+
   // Posts or holds a message. Call it inside a turn of the worker that owns this object.
   TellResult Tell(Cell* to, Envelope* envelope) {
     if (to != to_) {
@@ -48,6 +51,24 @@ class TellBatcher {
     return to->Post(envelope);
   }
 
+  // For a sender that makes its first posts itself, and counts them under a `key` of its own. Owner only.
+  //
+  // Returns how many it has made since anything else was sent.
+  int PostsInARow(const void* key) const { return to_ == key ? told_ : 0; }
+  void SetPostsInARow(const void* key, int count) {
+    Flush();
+    to_ = key;
+    told_ = count;
+  }
+  // Holds a further message. `to` takes chains.
+  void Hold(const void* key, Cell* to, Envelope* envelope) {
+    if (target_.load(std::memory_order_acquire) != to) SetPostsInARow(key, kToldAtOnce);
+    TellAgain(to, envelope);
+  }
+
+  // Returns true if messages are held. Owner only.
+  bool holds() const { return target_.load(std::memory_order_acquire) != nullptr; }
+
   // Ends the batch: call it before anything other than a tell to the same actor. Owner only.
   void End() {
     to_ = nullptr;
@@ -56,7 +77,7 @@ class TellBatcher {
 
   // Posts the held messages. Owner only.
   void Flush() {
-    if (target_.load(std::memory_order_acquire) != nullptr) [[unlikely]] {
+    if (holds()) [[unlikely]] {
       Push();
     }
   }
@@ -65,8 +86,6 @@ class TellBatcher {
   bool PushForOwner();
 
  private:
-  static constexpr int kToldAtOnce = 4;
-  static constexpr int kHeldMax = 64;
   // Each held message stores the address of the one this far behind it. The consumer, perhaps on
   // another core, prefetches that one; otherwise it would wait for a cache miss per message.
   static constexpr int kAhead = 4;  // a power of two
@@ -75,7 +94,7 @@ class TellBatcher {
   void Push();
   void PushOnce();
 
-  const Cell* to_ = nullptr;  // the last target; only compared, never dereferenced
+  const void* to_ = nullptr;  // the last target; only compared, never dereferenced
   int told_ = 0;
   int held_ = 0;
   BiasedLock lock_;                     // guards the members below; biased to the owner

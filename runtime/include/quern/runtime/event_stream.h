@@ -226,7 +226,8 @@ class EventStream {
   }
 
   // Tells each event to an actor, until the actor stops. The bound is that of its mailbox. Fails
-  // with RESOURCE_EXHAUSTED and UNAVAILABLE as above. Thread-safe.
+  // with RESOURCE_EXHAUSTED and UNAVAILABLE as above. An event that was published before the end of the
+  // subscription may arrive after it. Thread-safe.
   //   INVALID_ARGUMENT  The Ref is empty.
   template <typename E, typename Api>
     requires Accepts<Api, E>
