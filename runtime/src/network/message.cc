@@ -114,7 +114,7 @@ void RemoteMessage::Encode(std::string* out) const {
     out->append(*extra.original);
     return;
   }
-  extra.wire->encode(envelope_->message(), out);
+  extra.wire->encode(envelope_->view(), out);
 }
 
 void RemoteMessage::Complete(std::string_view encoded_reply, const SenderStamp& from) && {
