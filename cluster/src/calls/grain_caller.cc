@@ -144,7 +144,8 @@ class GrainCaller::Impl {
     }
     const bool can_be_overtaken = CanBeOvertaken(message);
     Epoch ended;
-    if (const auto waiting = shard.waiting.find(id); waiting != shard.waiting.end()) {
+    if (const auto waiting = shard.waiting.empty() ? shard.waiting.end() : shard.waiting.find(id);
+        waiting != shard.waiting.end()) {
       if (Status room = waiting->second.CheckRoom(id, options_.waiting_per_grain_max);
           !room.ok() && !lines_->SkipsLine(message)) {
         std::move(message).Fail(std::move(room));

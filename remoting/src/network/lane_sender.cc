@@ -29,7 +29,8 @@ bool LaneSender::Send(const QueuedMessage& message, Origin origin, std::string* 
 }
 
 bool LaneSender::SendRepeat(const QueuedMessage& tell, MessageSource& source) {
-  if (!window_.has_credits() || !connection_.encoder().AddRepeat(tell.encoded)) return false;
+  if (!window_.has_credits() || !held_.empty() || !connection_.encoder().AddRepeat(tell.encoded))
+    return false;
   env_.counters.user_messages_sent.Add(1);
   window_.Charge(source, tell.encoded.flow, tell.cost);
   window_.OnRepeatWritten();

@@ -36,7 +36,7 @@ class LaneSender {
   // Adds a message or reply to the connection, holds it, or drops it. May move `large_body`. Returns true if
   // it was added.
   bool Send(const QueuedMessage& message, Origin origin, std::string* large_body, Time now);
-  // Adds a repeat of the tell that was added last, at the same `now`. Returns false, and does nothing, if that
+  // Adds a tell of the type that was added last, at the same `now`. Returns false, and does nothing, if that
   // needs Send().
   bool SendRepeat(const QueuedMessage& tell, MessageSource& source);
 

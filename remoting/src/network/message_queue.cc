@@ -163,10 +163,22 @@ QueuedMessage MessageQueue::Front() {
           .is_large = record.is_large};
 }
 
-// A repeat lies in the block of its message, whose texts are therefore still valid.
+// The next message lies in the block of the last one, whose texts are therefore still valid.
 bool MessageQueue::NextRepeats(QueuedMessage* last) {
-  const size_t repeat_bytes = at_ == 0 ? 0 : RepeatBytesAt(blocks_.front(), at_);
-  if (repeat_bytes == 0) return false;
+  if (at_ == 0) return false;
+  const size_t repeat_bytes = RepeatBytesAt(blocks_.front(), at_);
+  if (repeat_bytes == 0) {
+    const QueuedMessage next = Front();
+    const auto is_plain = [](const QueuedMessage& message) {
+      return !message.is_ask && !message.is_large && message.encoded.deadline == kNever;
+    };
+    if (!is_plain(next) || !is_plain(*last) || next.encoded.layouts != last->encoded.layouts ||
+        !IsSameText(next.encoded.type_name, last->encoded.type_name)) {
+      return false;
+    }
+    *last = next;
+    return true;
+  }
   last->cost += static_cast<uint32_t>(repeat_bytes - 1 - last->encoded.body.size());
   last->encoded.body = {blocks_.front().data() + at_ + 1, repeat_bytes - 1};
   return true;

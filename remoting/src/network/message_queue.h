@@ -64,7 +64,8 @@ class MessageQueue {
   }
   void Pop(const QueuedMessage& front);
 
-  // Makes `last`, which was just popped, the first message if that repeats it. Otherwise returns false.
+  // Makes `last`, which was just popped, the first message if both are small tells of one type without a deadline.
+  // Otherwise returns false.
   bool NextRepeats(QueuedMessage* last);
 
  private:

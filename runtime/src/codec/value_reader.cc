@@ -73,7 +73,8 @@ class ValueReader {
     return true;
   }
 
-  bool Number(SchemaKind kind, WireInput& in, void* value);
+  [[gnu::always_inline, gnu::flatten]] inline bool Number(SchemaKind kind, WireInput& in,
+                                                          void* value);
   bool Single(const Schema& schema, WireType type, WireInput& in, void* value);
   bool Body(const Schema& schema, WireInput body, void* value);
   bool Bytes(const Schema& schema, std::string_view bytes, void* value);
@@ -149,6 +150,10 @@ bool ValueReader::Message(const Schema& schema, WireInput in, void* value) {
     bool ok = true;
     if (IsNumber(field.kind) && tag.type == WireTypeOf(field.kind)) {
       ok = Number(field.kind, in, to);
+    } else if (field.kind == SchemaKind::kString && tag.type == WireType::kLength) {
+      WireInput body;
+      ok = in.Body(&body) || Malformed();
+      if (ok) static_cast<std::string*>(to)->assign(body.rest());
     } else if (field.kind < SchemaKind::kOptional) {
       ok = Single(*field.schema, tag.type, in, to);
     } else if (field.kind == SchemaKind::kOptional) {
@@ -192,7 +197,7 @@ bool ValueReader::HasAllElements(const Schema& schema, uint64_t fields, WireInpu
   return true;
 }
 
-bool ValueReader::Number(SchemaKind kind, WireInput& in, void* value) {
+inline bool ValueReader::Number(SchemaKind kind, WireInput& in, void* value) {
   if (kind == SchemaKind::kDouble) return in.Fixed(static_cast<double*>(value)) || Malformed();
   if (kind == SchemaKind::kFloat) return in.Fixed(static_cast<float*>(value)) || Malformed();
   uint64_t number = 0;

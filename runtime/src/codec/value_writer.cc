@@ -63,7 +63,7 @@ class ValueWriter {
   char* Room(char* at) { return static_cast<size_t>(at - begin_) >= kRoom ? at : Grow(kRoom, at); }
   char* Grow(size_t bytes, char* at);
 
-  static char* Varint(uint64_t value, char* at) {
+  [[gnu::always_inline]] static char* Varint(uint64_t value, char* at) {
     if (value < 0x80) {
       *--at = static_cast<char>(value);
       return at;

@@ -36,7 +36,7 @@ class WireInput {
   bool empty() const { return at_ == end_; }
   std::string_view rest() const { return {at_, static_cast<size_t>(end_ - at_)}; }
 
-  bool Varint(uint64_t* value) {
+  [[gnu::always_inline]] bool Varint(uint64_t* value) {
     if (at_ != end_ && static_cast<signed char>(*at_) >= 0) {
       *value = static_cast<unsigned char>(*at_++);
       return true;
@@ -53,7 +53,7 @@ class WireInput {
   }
 
   // Reads a length and the bytes that it counts.
-  bool Body(WireInput* body) {
+  [[gnu::always_inline]] bool Body(WireInput* body) {
     uint64_t size = 0;
     if (!Varint(&size) || size > rest().size()) return false;
     *body = WireInput({at_, static_cast<size_t>(size)});
@@ -61,7 +61,7 @@ class WireInput {
     return true;
   }
 
-  bool Tag(WireTag* tag) {
+  [[gnu::always_inline]] bool Tag(WireTag* tag) {
     uint64_t value = 0;
     if (!Varint(&value) || value > UINT32_MAX || value < 8) return false;
     *tag = {static_cast<uint32_t>(value >> 3), static_cast<WireType>(value & 7)};
@@ -102,12 +102,16 @@ class WireInput {
   }
 
  private:
-  bool LongVarint(uint64_t* value) {
+  [[gnu::noinline]] bool LongVarint(uint64_t* value) {
     uint64_t sum = 0;
-    for (int shift = 0; shift < 64 && at_ != end_; shift += 7) {
-      const auto byte = static_cast<unsigned char>(*at_++);
+    const char* at = at_;
+#pragma GCC unroll 10
+    for (int shift = 0; shift < 64; shift += 7) {
+      if (at == end_) return false;
+      const auto byte = static_cast<unsigned char>(*at++);
       sum |= static_cast<uint64_t>(byte & 0x7f) << shift;
       if (byte < 0x80) {
+        at_ = at;
         *value = sum;
         return true;
       }
