@@ -2,6 +2,7 @@
 %% (-epmd_module), which would listen on all interfaces and outlive the run.
 -module(erlang_remote).
 -export([workloads/0, start_node/2]).
+-export([start_other/0, stop_other/1]).  % for erlang_shapes
 -export([start_link/0, register_node/3, listen_port_please/2, port_please/2, address_please/3]).
 
 -define(FAR, 'far@127.0.0.1').
@@ -39,11 +40,10 @@ start_other() ->
 
 %% Returns the CPU time of the other process. It is not our child, so the driver would take it for a disturbance.
 stop_other(Peer) ->
-    {ok, Stat} = peer:call(Peer, file, read_file, ["/proc/self/stat"]),
-    Ticks = lists:sublist(string:lexemes(Stat, " "), 14, 2),
+    Seconds = peer:call(Peer, erlang_stage, cpu_seconds, []),
     net_kernel:stop(),
     peer:stop(Peer),
-    {"detached_cpu_ms", 10 * lists:sum([binary_to_integer(T) || T <- Ticks])}.
+    {"detached_cpu_ms", 1000 * Seconds}.
 
 %% Runs the senders with a tenth of the size, and then with all of it. Work returns {Confirmed, Latencies}.
 measure(Size, Senders, SinkCount, Work) ->

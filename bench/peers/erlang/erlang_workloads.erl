@@ -2,15 +2,20 @@
 -module(erlang_workloads).
 -export([main/0]).
 -export([start/0, stop/1, quantiles/1, ask_often/4]).  % for erlang_remote
+-export([main/1]).  % for erlang_shapes
 -compile(inline).
 
-main() ->
-    case read(init:get_plain_arguments(), #{size => 0, warm_up => 1, runs => 1}) of
+main() -> main(fun(_) -> workloads() end).
+
+%% WorkloadsOf returns the workloads for the options.
+main(WorkloadsOf) ->
+    Defaults = #{size => 0, warm_up => 1, runs => 1, population => 1000, seed => 1, skew => 0, bytes => 12, wave => 0},
+    case read(init:get_plain_arguments(), Defaults) of
         list ->
-            [io:format("~s ~b~n", [Name, Size]) || {Name, Size, _, _} <- workloads()],
+            [io:format("~s ~b~n", [Name, Size]) || {Name, Size, _, _} <- WorkloadsOf(Defaults)],
             halt(0);
         #{workload := Name} = Options ->
-            case lists:keyfind(Name, 1, workloads()) of
+            case lists:keyfind(Name, 1, WorkloadsOf(Options)) of
                 false -> usage("no such workload: --list names them");
                 Workload -> halt(run(Workload, Options))
             end;
@@ -24,6 +29,8 @@ read(["--size", N | Rest], O) -> read(Rest, O#{size := list_to_integer(N)});
 read(["--warm-up", N | Rest], O) -> read(Rest, O#{warm_up := list_to_integer(N)});
 read(["--runs", N | Rest], O) -> read(Rest, O#{runs := list_to_integer(N)});
 read(["--workers", _ | Rest], O) -> read(Rest, O);  % set by the option +S of the emulator
+read(["--" ++ Word, N | Rest], O) when Word =:= "population"; Word =:= "seed"; Word =:= "skew"; Word =:= "bytes"; Word =:= "wave" ->
+    read(Rest, O#{list_to_atom(Word) := list_to_integer(N)});
 read(["--" ++ Word | _], _) -> usage(Word ++ ": no such option");
 read([Word | Rest], O) -> read(Rest, O#{workload => Word});
 read([], O) -> O.

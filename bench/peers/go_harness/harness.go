@@ -19,6 +19,14 @@ import (
 type Setup struct {
 	Workers int
 	Size    int64
+	// Only the workloads of bench/shapes read the others.
+	Population, Seed, Skew, Bytes, Wave int64
+}
+
+// Tenth returns the setup of a warm-up.
+func (s Setup) Tenth() Setup {
+	s.Size = max(1, s.Size/10)
+	return s
 }
 
 type Outcome struct {
@@ -153,15 +161,21 @@ func Main(system string, workloads []Workload) {
 		os.Exit(2)
 	}
 	options := flag.NewFlagSet(system, flag.ExitOnError)
-	size := options.Int64("size", 0, "")
-	workers := options.Int("workers", 2, "")
+	var setup Setup
+	options.Int64Var(&setup.Size, "size", 0, "")
+	options.IntVar(&setup.Workers, "workers", 2, "")
+	options.Int64Var(&setup.Population, "population", 1000, "")
+	options.Int64Var(&setup.Seed, "seed", 1, "")
+	options.Int64Var(&setup.Skew, "skew", 0, "")
+	options.Int64Var(&setup.Bytes, "bytes", 12, "")
+	options.Int64Var(&setup.Wave, "wave", 0, "")
 	warmUps := options.Int("warm-up", 1, "")
 	runs := options.Int("runs", 1, "")
 	_ = options.Parse(os.Args[2:])
-	runtime.GOMAXPROCS(*workers)
+	runtime.GOMAXPROCS(setup.Workers)
 	for _, w := range workloads {
 		if w.Name == os.Args[1] {
-			os.Exit(run(system, w, Setup{*workers, *size}, *warmUps, *runs))
+			os.Exit(run(system, w, setup, *warmUps, *runs))
 		}
 	}
 	fmt.Fprintf(os.Stderr, "no workload %q: --list names them\n", os.Args[1])
@@ -174,7 +188,7 @@ func run(system string, w Workload, setup Setup, warmUps, runs int) int {
 	}
 	if !w.Cold {
 		for i := 0; i < warmUps; i++ {
-			w.Run(Setup{setup.Workers, max(1, setup.Size/10)})
+			w.Run(setup.Tenth())
 		}
 	}
 	code := 0

@@ -13,12 +13,15 @@ import java.util.TreeMap;
 
 /** Provides the same options and output as Quern's own programs (bench/harness). */
 final class Harness {
-  record Setup(int workers, long size, int throughput) {}
+  record Setup(int workers, long size, int throughput, Scatter scatter) {}
+
+  /** The options that only the workloads of bench/shapes read. */
+  record Scatter(int population, long seed, boolean skew, int bytes, int wave) {}
 
   static final class Outcome {
     final long messages;
     final double seconds;
-    final double cpuSeconds;
+    double cpuSeconds;
     String wrong = "";
     final Map<String, Double> figures = new TreeMap<>();
 
@@ -96,6 +99,8 @@ final class Harness {
     int warmUps = 4; // more than for the other systems, because of the JIT compiler
     int runs = 1;
     int throughput = 5;
+    Map<String, Integer> further =
+        new TreeMap<>(Map.of("--population", 1000, "--seed", 1, "--skew", 0, "--bytes", 12, "--wave", 0));
     String name = "";
     for (int i = 0; i < arguments.length; i++) {
       switch (arguments[i]) {
@@ -108,13 +113,16 @@ final class Harness {
         case "--warm-up" -> warmUps = Integer.parseInt(arguments[++i]);
         case "--runs" -> runs = Integer.parseInt(arguments[++i]);
         case "--throughput" -> throughput = Integer.parseInt(arguments[++i]);
+        case String word when further.containsKey(word) -> further.put(word, Integer.parseInt(arguments[++i]));
         default -> name = arguments[i];
       }
     }
+    Scatter scatter = new Scatter(further.get("--population"), further.get("--seed"), further.get("--skew") != 0,
+        further.get("--bytes"), further.get("--wave"));
     for (Workload workload : workloads) {
       if (!workload.name.equals(name)) continue;
-      Setup setup = new Setup(workers, size == 0 ? workload.size : size, throughput);
-      Setup tenth = new Setup(workers, Math.max(1, setup.size / 10), throughput);
+      Setup setup = new Setup(workers, size == 0 ? workload.size : size, throughput, scatter);
+      Setup tenth = new Setup(workers, Math.max(1, setup.size / 10), throughput, scatter);
       for (int i = 0; workload.warmUp && i < warmUps; i++) workload.work.run(tenth);
       boolean right = true;
       for (int i = 0; i < runs; i++) right &= print(system, workload, setup, workload.work.run(setup));
