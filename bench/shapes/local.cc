@@ -115,7 +115,7 @@ class Ledger : public Actor<LedgerApi> {
   Tally tally_;
 };
 
-// What outlives the restarts of an actor.
+// The state that outlives the restarts of an actor.
 struct Crashes {
   Tally tally;
   int64_t total = 0;

@@ -53,10 +53,11 @@ namespace {
 
 constexpr std::string_view kKeyPrefix = "user-";
 constexpr int64_t kSessionsPerAsk = 5000;
+constexpr Duration kAskTimeout = std::chrono::seconds(30);  // the default is too short for valgrind
 
 std::string KeyOf(int64_t receiver) { return std::string(kKeyPrefix) + std::to_string(receiver); }
 
-// What the receivers of the other process share.
+// The state that the receivers of the other process share.
 struct Shared {
   Board board;
   std::vector<Ref<ClerkApi>> clerks;  // set before the first Inquiry
@@ -193,7 +194,7 @@ class TwoProcesses {
   }
 
   void Ask(const Ref<UserApi>& user, const Operation& o) const {
-    CheckAnswer(user.Ask(QuestionOf(o)), o.value + o.receiver);
+    CheckAnswer(user.Ask(QuestionOf(o), kAskTimeout), o.value + o.receiver);
   }
 
   Question QuestionOf(const Operation& o) const { return {o.value, o.total, text_}; }
@@ -276,7 +277,8 @@ Outcome RemoteNestedAsks(const Setup& setup) {
   both.NewClerks();
   const auto users = both.NewUsers();
   return both.stage().Measure(setup, ScatteredItems, kAskers, [&](const Operation& o, Context&) {
-    CheckAnswer(users[o.receiver].Ask(Inquiry{both.QuestionOf(o)}), o.value + o.receiver);
+    CheckAnswer(users[o.receiver].Ask(Inquiry{both.QuestionOf(o)}, kAskTimeout),
+                o.value + o.receiver);
   });
 }
 
