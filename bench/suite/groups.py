@@ -44,6 +44,7 @@ GROUPS = {group.name: group for group in (
     Group("members", "Between two members", "suite/members.py", "bench/RESULTS.md", "bench", "bench/remote/all"),
     Group("members-instructions", "Instructions between two members", "suite/members_instructions.py", "bench/RESULTS.md", "test",
           "quern_remote_workloads"),
+    Group("shapes", "Shapes of messaging", "shapes/shapes_rows.py", "bench/shapes/RESULTS.md", "test", "quern_shapes"),
     Group("cluster", "A cluster", "cluster/cluster_rows.py", "bench/cluster/RESULTS.md", "test",
           "quern_faults quern_target_node quern_lock_bench", "current_nats_server"),
     Group("datacenters", "Between datacenters", "datacenter/datacenter_rows.py", "bench/RESULTS.md", "bench",

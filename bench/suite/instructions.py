@@ -25,6 +25,7 @@ class Method:
     options: tuple[str, ...] = ()  # of valgrind
     processes: int = 1  # only the busiest count, because a fork repeats the instructions of its parent
     warm_up_share: float = 0  # further messages that a workload always sends, and does not report
+    words: tuple[str, ...] = ()  # further options of the program
 
     def per_message(self, program: pathlib.Path, workload: str) -> float:
         """Returns the instructions of the processes together. Raises Failed."""
@@ -37,7 +38,7 @@ class Method:
         """Returns the instructions of a whole run and the messages that it handled."""
         with tempfile.TemporaryDirectory() as folder:
             output = _run(workload, ["valgrind", f"--tool={self.tool}", f"--{self.tool}-out-file={folder}/%p", *self.options, str(program),
-                                     workload, "--size", str(size), "--workers", str(self.workers), "--warm-up", "0"])
+                                     workload, *self.words, "--size", str(size), "--workers", str(self.workers), "--warm-up", "0"])
             counts = sorted(_summaries(pathlib.Path(folder).iterdir()))
         if len(counts) < self.processes:
             raise Failed(f"{workload}: valgrind has counted {len(counts)} of {self.processes} processes")

@@ -32,6 +32,7 @@ PARTS = {
     "remote": (Part(length="--short --seconds 1500"),),
     "members": (Part(length="--short --seconds 600"),),
     "members-instructions": (Part(length="--runs 5"),),
+    "shapes": (Part(length="--short --seconds 1200"),),
     "delivery": (Part(length="--short"),),
     "http": (Part("--part asks --part streams", "Targets"), Part("--part counters", "Durable counters", folder="counters"),
              Part("--part workflows", "Workflows", folder="workflows")),

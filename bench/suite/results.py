@@ -27,9 +27,11 @@ class Failed(Exception):
 
 
 def value_of(key: str, line: dict[str, Any]) -> float | None:
-    """Returns a figure of a run: its "rate" per second, its "cost" in nanoseconds per message, or a key of its line."""
+    """Returns a figure of a run: its "rate" per second, its "cpu_rate" per CPU second, its "cost" in nanoseconds per message, or a key of its line."""
     if key == "rate":
         return float(line["messages"] / line["seconds"])
+    if key == "cpu_rate":
+        return float(line["messages"] / line["cpu_seconds"]) if line.get("cpu_seconds") else None
     if key == "cost":
         return float(line["seconds"] / line["messages"] * 1e9)
     return line.get(key)

@@ -12,6 +12,7 @@ import signal
 import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 
 import catalog
 import fingerprint
@@ -37,13 +38,14 @@ class System:
     environment: dict = field(default_factory=dict)
     workers: int = catalog.WORKERS
     has_jit: bool = False
+    words: dict = field(default_factory=dict)    # per workload: the words that stand for its name in a command
 
     def start(self):
         return [word.replace(WORKERS_WORD, str(self.workers)) for word in self.command]
 
     def command_for(self, workload, divide=1):
         size = max(1, self.sizes[workload] // (1 if self.has_jit or workload in catalog.FIXED_SIZES else divide))
-        return [*self.start(), workload, "--workers", str(self.workers), "--size", str(size)]
+        return [*self.start(), *self.words.get(workload, [workload]), "--workers", str(self.workers), "--size", str(size)]
 
 
 def run_tool(command, cwd=None, environment=None):
@@ -170,19 +172,24 @@ def grpc(workshop):
 # --- Go --------------------------------------------------------------------------------------------------------------
 
 
-def build_go(workshop, name):
+def build_go(workshop, name, generates=False):
     go = tool("go", "the peers in Go need it")
     folder = workshop.copy(name, "go_harness")
     program = folder / f"{name.replace('-', '_')}_workloads"
     version = run_tool([go, "env", "GOVERSION"]).strip()
-    workshop.once(name, [*sources_of(name, "go_harness"), version],
-                  lambda: run_tool([go, "build", "-mod=mod", "-o", str(program), "."], cwd=folder))
+
+    def build():
+        if generates:
+            run_tool([go, "generate", "."], cwd=folder, environment={"GOFLAGS": "-mod=mod"})
+        run_tool([go, "build", "-mod=mod", "-o", str(program), "."], cwd=folder)
+
+    workshop.once(name, [*sources_of(name, "go_harness"), version], build)
     return [str(program)], version
 
 
-def proto_actor(workshop):
-    command, go = build_go(workshop, "proto-actor")
-    text = (PEERS / "proto-actor" / "go.mod").read_text()
+def proto_actor(workshop, name="proto-actor", generates=False):
+    command, go = build_go(workshop, name, generates)
+    text = (PEERS / name / "go.mod").read_text()
     version = next(line.split()[1] for line in text.splitlines() if "protoactor-go v" in line)
     return command, f"{version}, {go}"
 
@@ -217,7 +224,7 @@ def ractor(workshop):
 # --- Erlang ----------------------------------------------------------------------------------------------------------
 
 
-def erlang(workshop):
+def erlang(workshop, module="erlang_workloads"):
     erl, erlc = tool("erl", "Debian's erlang-base has it"), tool("erlc", "Debian's erlang-base has it")
     folder = workshop.copy("erlang")
     sources = sources_of("erlang")
@@ -226,13 +233,13 @@ def erlang(workshop):
     threads = f"{WORKERS_WORD}:{WORKERS_WORD}"
     distribution = ["+zdbbl", "32768", "-nocookie", "-epmd_module", "erlang_remote"]
     return [erl, "+S", threads, "+P", "5000000", *distribution, "-noshell", "-noinput", "-pa", str(folder),
-            "-s", "erlang_workloads", "main", "-extra"], f"OTP {release}"
+            "-s", module, "main", "-extra"], f"OTP {release}"
 
 
 # --- Java ------------------------------------------------------------------------------------------------------------
 
 
-def pekko(workshop):
+def pekko(workshop, main="bench.Main"):
     java, javac = (tool(name, "JDK 25 has it") for name in ("java", "javac"))
     maven = tool("mvn", "it brings Pekko's libraries")
     folder = workshop.copy("pekko")
@@ -247,7 +254,7 @@ def pekko(workshop):
     workshop.once("pekko", [*sources_of("pekko"), version], build)
     pinned = (PEERS / "pekko" / "pom.xml").read_text().split("pekko-actor-typed_2.13</artifactId>")[1]
     pinned = pinned.split("<version>")[1].split("<")[0]
-    return [java, "-cp", f"{classes}:{libraries}/*", "bench.Main"], f"{pinned}, {version}"
+    return [java, "-cp", f"{classes}:{libraries}/*", main], f"{pinned}, {version}"
 
 
 # --- all --------------------------------------------------------------------------------------------------------------
@@ -302,7 +309,7 @@ class Lineup:
     """The programs that are compared. Those of Quern and the floor are relative to bench/ in a build folder."""
 
     quern: str
-    floor: str
+    floor: str  # empty if there is none
     peers: tuple
 
 
@@ -310,6 +317,14 @@ LOCAL = Lineup("workloads/quern_workloads", "floor/quern_floor", PEERS_ALL)
 REMOTE = Lineup("remote/quern_remote_workloads", "remote/quern_remote_floor",
                 (*(peer for peer in PEERS_ALL if peer.name in ("ergo", "proto-actor", "goakt", "erlang")),
                  Peer("caf", "CAF", caf_remote, folder="caf_remote"), Peer("grpc", "gRPC", grpc)))
+SHAPES = Lineup("shapes/quern_shapes", "", (
+    Peer("proto-actor", "proto.actor", partial(proto_actor, name="proto-actor-shapes", generates=True), folder="proto-actor-shapes"),
+    Peer("erlang", "Erlang/OTP", partial(erlang, module="erlang_shapes"), folder="erlang-shapes"),
+    Peer("erlang-no-spin", "Erlang/OTP without spinning", partial(erlang, module="erlang_shapes"), folder="erlang-shapes",
+         environment=(("ERL_FLAGS", "+sbwt none +sbwtdcpu none +sbwtdio none"),)),
+    Peer("pekko", "Pekko", partial(pekko, main="bench.Shapes"), folder="pekko-shapes",
+         environment=(("JAVA_TOOL_OPTIONS", "-XX:+UseParallelGC -Xms2g"),)),
+))
 
 
 def find_all(programs, workshop_folder, wanted, say, lineup=LOCAL):
@@ -317,8 +332,9 @@ def find_all(programs, workshop_folder, wanted, say, lineup=LOCAL):
     workshop_folder.mkdir(parents=True, exist_ok=True)
     workshop = Workshop(workshop_folder)
     commit = git_version(ROOT) if (ROOT / ".git").exists() else ""
-    systems = [System("quern", "Quern", [str(programs / lineup.quern)], commit),
-               System("floor", "floor", [str(programs / lineup.floor)])]
+    systems = [System("quern", "Quern", [str(programs / lineup.quern)], commit)]
+    if lineup.floor:
+        systems.append(System("floor", "floor", [str(programs / lineup.floor)]))
     for system in systems:
         read_sizes(system)
     for peer in lineup.peers:

@@ -1,6 +1,6 @@
 # Tests of the benchmark driver with fake systems, and runs of each workload at a tiny size. A workload checks its own
 # result.
-foreach(part suite measuring against remote peers rows groups)
+foreach(part suite measuring against remote peers rows groups shapes)
   add_test(NAME bench.${part} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py)
   set_tests_properties(bench.${part} PROPERTIES LABELS unit TIMEOUT 120)
 endforeach()
@@ -21,6 +21,10 @@ if(TARGET quern_node AND QUERN_BUILD_TLS AND QUERN_BUILD_ZSTD)
                                           $<TARGET_FILE:quern_remote_workloads>)
   set_tests_properties(bench.quern_remote_workloads bench.quern_remote_floor bench.allocations
                        PROPERTIES LABELS integration TIMEOUT 300)
+endif()
+if(TARGET quern_node AND TARGET quern_control_plane_nats)
+  add_test(NAME bench.quern_shapes COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/workloads_test.py $<TARGET_FILE:quern_shapes>)
+  set_tests_properties(bench.quern_shapes PROPERTIES LABELS integration TIMEOUT 300)
 endif()
 if(TARGET quern_local_postgres AND TARGET quern_control_plane_nats AND TARGET quern_sqlite_state_store)
   add_test(NAME bench.service COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/service_test.py ${PROJECT_BINARY_DIR})
