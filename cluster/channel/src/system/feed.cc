@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <chrono>
 #include <memory>
 
 #include <absl/strings/str_cat.h>
@@ -16,7 +15,6 @@
 #include "local/value_ring.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/limits.h"
-#include "quern/runtime/death_watch.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/helper_actor.h"
 #include "quern/runtime/internal/restarts.h"
@@ -27,6 +25,7 @@
 #include "system/feed_gate.h"
 #include "system/feed_restart.h"
 #include "system/feed_state.h"
+#include "system/feed_watch.h"
 
 namespace quern {
 namespace channel {
@@ -34,13 +33,6 @@ namespace {
 
 struct RunFeed {};
 struct FeedApi : Protocol<void(RunFeed)> {};
-struct CheckProgress {};
-struct WatchApi : Protocol<void(CheckProgress)> {};
-
-// A feed warns of a value that has had no answer for this long. Each warning doubles the time, so
-// that an actor which is always slow causes only a few.
-constexpr Duration kPatienceMin = std::chrono::seconds(5);
-constexpr Duration kPatienceMax = std::chrono::hours(1);
 
 // A feed warns once when a value has failed this often.
 constexpr int64_t kTriesQuiet = 10;
@@ -88,9 +80,8 @@ class FeedLoop {
   FeedLoop(const FeedLoop&) = delete;
   FeedLoop& operator=(const FeedLoop&) = delete;
 
-  // Returns the target with any Api, which is enough for a watch.
-  Ref<FeedApi> target() const { return Ref<FeedApi>::FromCell(target_); }
-  FeedState& state() const { return *state_; }
+  const internal::CellPtr<internal::Cell>& target() const { return target_; }
+  const std::shared_ptr<FeedState>& state() const { return state_; }
 
   void Open(System& system, Ref<FeedApi> feed, Ref<WatchApi> watch) {
     system_ = &system;
@@ -310,7 +301,7 @@ class FeedLoop {
       const Time until = context.DeadlineAfter(PatienceWhileFull());
       for (int64_t tries = 1; absl::IsResourceExhausted(status) && context.Now() < until && Pause();
            ++tries) {
-        if (tries == kPatienceMin / kFeedPause) WarnOfRepeats(status);
+        if (tries == kFeedPatienceMin / kFeedPause) WarnOfRepeats(status);
         status = DeliverOnce();
       }
       return status;
@@ -372,63 +363,13 @@ class FeedLoop {
   LossLog losses_;
 };
 
-// Ends the feed when its target has stopped, and warns when the feed stands still. The actor of the
-// feed cannot do that itself, because it waits in its handler. An idle feed has no timer.
-class FeedWatch : public Actor<WatchApi> {
- public:
-  FeedWatch(std::shared_ptr<FeedLoop> loop, Ref<FeedApi> feed)
-      : loop_(std::move(loop)), feed_(std::move(feed)) {}
-
-  void OnStart(Context& context) {
-    context.Watch(*this, loop_->target()).IgnoreError();  // grains and routers never end
-  }
-  void On(const Terminated& /*terminated*/) { loop_->state().Stop(*feed_.cell()); }
-
-  void On(const CheckProgress& /*check*/, Context& context) {
-    FeedState& state = loop_->state();
-    const uint64_t step = state.step.load(std::memory_order_seq_cst);
-    if (std::exchange(seen_, step) == step) {
-      if (FeedState::IsDelivery(step)) {
-        Warn(context.system().logger(), state);
-      } else if (EndTiming(state)) {
-        return;
-      }
-    }
-    After(support::Backoff(kPatienceMin, kPatienceMax).At(warnings_), CheckProgress{});
-  }
-
- private:
-  void Warn(Logger& logger, const FeedState& state) {
-    logger.Log(LogLevel::kWarn, "a feed stands still until its actor answers a value",
-               {{"channel", state.channel},
-                {"actor", state.target},
-                {"advice",
-                 "If the handler is only slow, nothing is wrong. A value that is stashed or "
-                 "deferred holds back all later ones: send what it waits for outside the channel. "
-                 "Keeping it in a member and returning works too, but acknowledges it."}});
-    ++warnings_;
-  }
-
-  // Returns false if the feed has moved meanwhile and relies on this timer.
-  bool EndTiming(FeedState& state) const {
-    state.timed.store(false, std::memory_order_seq_cst);
-    return state.step.load(std::memory_order_seq_cst) == seen_ ||
-           state.timed.exchange(true, std::memory_order_seq_cst);
-  }
-
-  const std::shared_ptr<FeedLoop> loop_;
-  const Ref<FeedApi> feed_;
-  uint64_t seen_ = 0;  // FeedState::step at the previous check
-  int64_t warnings_ = 0;
-};
-
 class ChannelFeed : public Actor<FeedApi> {
  public:
   explicit ChannelFeed(std::shared_ptr<FeedLoop> loop) : loop_(std::move(loop)) {}
 
   void OnStart(Context& context) {
-    const auto watch = context.SpawnUnnamed<FeedWatch>(loop_, Self());
-    if (!watch.ok() || loop_->state().ended.load(std::memory_order_acquire)) return context.Stop();
+    const auto watch = SpawnFeedWatch(context, loop_->state(), loop_->target(), Self().cell());
+    if (!watch.ok() || loop_->state()->ended.load(std::memory_order_acquire)) return context.Stop();
     loop_->Open(context.system(), Self(), *watch);
     Self().Tell(RunFeed{});
   }
