@@ -201,6 +201,7 @@ quern_cc_library(
     include/quern/runtime/internal/handler_table.h
     include/quern/runtime/internal/hook_mistake.h
     include/quern/runtime/internal/helper_actor.h
+    include/quern/runtime/internal/message_source.h
     include/quern/runtime/internal/name_request.h
     include/quern/runtime/internal/points_elsewhere.h
     include/quern/runtime/internal/ref_codec.h
@@ -284,6 +285,7 @@ quern_cc_library(
     src/actor/pipes.cc
     src/actor/restart_budget.cc
     src/actor/restarts.cc
+    src/actor/source_call.cc
     src/actor/supervision.cc
     src/actor/terminated.cc
     src/actor/wind_down.cc

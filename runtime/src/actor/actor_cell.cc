@@ -11,6 +11,7 @@
 
 #include "actor/eviction_exemption.h"
 #include "actor/marks.h"
+#include "actor/source_call.h"
 #include "actor/spawn_durations.h"
 #include "actor/supervisor_policy.h"
 #include "actor/terminated.h"
@@ -128,7 +129,8 @@ QUERN_ALWAYS_INLINE TurnResult ActorCell::OnMessage(Turn& turn, Envelope* envelo
     if (in_state_) extras().states.Find(*envelope, &thunk, &self);
   }
   if (thunk == nullptr) [[unlikely]] {
-    return OnUnknownMessage(turn, envelope);
+    return IsPlaceholder(*envelope) ? OnPlaceholder(turn, envelope)
+                                    : OnUnknownMessage(turn, envelope);
   }
   return Handle(turn, envelope, thunk, self);
 }
@@ -152,6 +154,30 @@ TurnResult ActorCell::OnTerminated(Turn& turn, Envelope* envelope) {
   }
   FinishEnvelope(envelope);
   return TurnResult::kContinue;
+}
+
+bool ActorCell::TakesPlaceholders() const {
+  return policy_mailbox() == nullptr && !reentrant() &&
+         restart_limits().supervisor.policy().skip_after == 0;
+}
+
+// The source announces its next message last, so that a wind-down which begins here refuses it.
+[[gnu::noinline]] TurnResult ActorCell::OnPlaceholder(Turn& turn, Envelope* placeholder) {
+  SourceCall call(turn, *placeholder);
+  TurnResult result = TurnResult::kContinue;
+  if (in_state_ || !call.Share(*actor_class().handlers, object())) [[unlikely]] {
+    const auto handle = [this] [[gnu::noinline]] (Turn & its, Envelope * ask) {
+      return OnMessage(its, ask);
+    };
+    if (Envelope* ask = call.Replace(placeholder)) result = handle(turn, ask);
+  } else if (const Failed why = RunMessage(turn, placeholder, &SourceCall::Run, &call)) {
+    call.NoteThrown(*why);
+    result = FailWhenAlone(turn, *why);
+  } else if (after_message_) {
+    result = AfterMessage(turn);
+  }
+  call.End(/*has_ended=*/result == TurnResult::kStopped);
+  return result;
 }
 
 TurnResult ActorCell::AfterMessage(Turn& turn) {

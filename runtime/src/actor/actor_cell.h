@@ -25,6 +25,9 @@ class ActorCell final : public ActorNode {
   Status StopAndWait(Duration timeout) override { return internal::StopAndWait(*this, timeout); }
   Status Request(LifeOrder order) override;
 
+  // Implements MessageSource::Suits(). Thread-safe.
+  bool TakesPlaceholders() const;
+
   // Calls `change` with the states that Become() has entered, and returns its result. The next
   // message is handled by the last one. Own turn only.
   template <typename F>
@@ -58,6 +61,7 @@ class ActorCell final : public ActorNode {
   TurnResult OnLifeSignals(Turn& turn, uint32_t bits);
   TurnResult OnUnknownMessage(Turn& turn, Envelope* envelope);
   TurnResult OnTerminated(Turn& turn, Envelope* envelope);
+  TurnResult OnPlaceholder(Turn& turn, Envelope* placeholder);
   // Runs a handler of the actor's class.
   TurnResult Handle(Turn& turn, Envelope* envelope, Thunk thunk, void* self);
   // Called after a handler that did not throw, if after_message_ is set.

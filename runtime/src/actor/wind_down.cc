@@ -7,6 +7,7 @@
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/death_watch.h"
+#include "quern/runtime/internal/message_source.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/worker.h"
 
@@ -41,7 +42,7 @@ bool IsOwnMessage(const ActorNode& actor, const Envelope& envelope) {
   const EnvelopeExtra* const extra = FindExtra(envelope);
   const bool is_local = extra == nullptr || extra->receiver() == nullptr;
   return (extra != nullptr && extra->is_tick) || (is_local && SenderIdOf(envelope) == actor.id()) ||
-         envelope.signature == &kSignature<TerminatedSignature>;
+         envelope.signature == &kSignature<TerminatedSignature> || IsPlaceholder(envelope);
 }
 
 struct WindDown::Activity {
@@ -91,7 +92,9 @@ bool WindDown::Admits(const ActorNode& top, const ActorNode& actor,
                       const Envelope& envelope) const {
   const EnvelopeExtra* const extra = FindExtra(envelope);
   if (&actor == &top && extra != nullptr && extra->through_owner) return true;
-  if (top.stopping()) return IsWithin(SendingActor(), top);
+  // A placeholder is for a message from outside, even if the actor itself posts it.
+  const ActorNode* const sender = IsPlaceholder(envelope) ? nullptr : SendingActor();
+  if (top.stopping()) return IsWithin(sender, top);
   const Admission admission = admission_.load(std::memory_order_seq_cst);
   const bool follows_up = admission == Admission::kFollowUps;
   if (actor.stash() != nullptr && (follows_up || (&actor != &top && AwaitsStashesBelow())))
@@ -103,7 +106,6 @@ bool WindDown::Admits(const ActorNode& top, const ActorNode& actor,
   const CallChain* const askers =
       envelope.is_ask() ? const_cast<Envelope&>(envelope).ask().chain : nullptr;
   if (askers != nullptr && askers->LeadsThrough(actor)) return true;
-  const ActorNode* const sender = SendingActor();
   if (!IsWithin(sender, top)) return false;
   if (sender == &actor) return follows_up;
   return admission != Admission::kDownward || IsWithin(&actor, *sender);

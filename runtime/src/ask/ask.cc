@@ -12,6 +12,7 @@
 #include "quern/runtime/event_stream.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/interrupted_tell.h"
+#include "quern/runtime/internal/message_source.h"
 #include "quern/runtime/limits.h"
 #include "scheduler/adaptive_spin.h"
 #include "scheduler/admission.h"
@@ -342,6 +343,10 @@ void ReportFailedTell(const Envelope& envelope, const Status& status) {
   if (turn == nullptr || turn->disposition != Disposition::kFinish)
     return;  // the message was stashed, forwarded or declared unhandled
   turn->NoteFailure(status);
+  if (envelope.signature == nullptr) {  // the message of a MessageSource, which takes the error
+    *static_cast<Placeholder*>(turn->envelope->message())->returned = status;
+    return;
+  }
   FailHandlerSpan(*turn, status);
   turn->failed = true;
   // The handler was cancelled and reports it: that is no failure.

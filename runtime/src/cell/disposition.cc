@@ -11,6 +11,7 @@
 #include "cell/refusals.h"
 #include "messaging/envelope_extra.h"
 #include "quern/runtime/context.h"
+#include "quern/runtime/internal/message_source.h"
 
 namespace quern::internal {
 namespace {
@@ -21,6 +22,11 @@ void KeepTick(MailboxCell& cell, Envelope* envelope) {
   if (extra == nullptr || !std::exchange(extra->tick_begun, false)) return;
   ActorTimers* timers = cell.Timers(/*make=*/false);
   if (timers != nullptr && extra->tick == nullptr) timers->NoteLastTick(extra->timer);
+}
+
+const Signature* SignatureOfMessage(Envelope& envelope) {
+  if (!IsPlaceholder(envelope)) return envelope.signature;
+  return static_cast<Placeholder*>(envelope.message())->source->type().message;
 }
 
 }  // namespace
@@ -52,7 +58,7 @@ Status Decide(Turn& turn, Disposition disposition) {
 Status ForwardMessage(Turn& turn, Cell* to, const SignatureTable& accepted) {
   if (to == nullptr) return absl::NotFoundError("forward: the Ref is empty");
   if (turn.envelope != nullptr && !accepted.all &&
-      std::find(accepted.begin, accepted.end, turn.envelope->signature) == accepted.end) {
+      std::find(accepted.begin, accepted.end, SignatureOfMessage(*turn.envelope)) == accepted.end) {
     const std::string_view name = turn.envelope->signature->message_name;
     return absl::InvalidArgumentError(
         absl::StrCat("forward to ", to->Path(), ": its Api does not have ",

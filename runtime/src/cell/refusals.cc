@@ -10,17 +10,19 @@
 #include "mailbox/queue_faults.h"
 #include "quern/runtime/death_watch.h"
 #include "quern/runtime/internal/cause.h"
+#include "quern/runtime/internal/message_source.h"
 #include "quern/runtime/logger.h"
 
 namespace quern::internal {
 namespace {
 
 // Returns true for ticks and Terminated messages: losing them when their actor ends is normal, so
-// they are no dead letters.
+// they are no dead letters. Nor is a placeholder, whose source still has the message.
 bool EndsWithItsActor(const Envelope& envelope) {
   const EnvelopeExtra* extra = FindExtra(envelope);
   const bool is_tick = extra != nullptr && extra->is_tick;
-  return is_tick || envelope.signature == &kSignature<TerminatedSignature>;
+  return is_tick || envelope.signature == &kSignature<TerminatedSignature> ||
+         IsPlaceholder(envelope);
 }
 
 }  // namespace

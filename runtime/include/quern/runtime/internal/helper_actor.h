@@ -28,9 +28,11 @@ inline SpawnOptions HelperOptions() {
 struct CauseReader {};
 
 inline SpawnOptions CauseReaderOptions() {
-  return {.dependencies = std::make_shared<Extensions>(Extensions()
-                                                           .With(std::make_shared<HelperActor>())
-                                                           .With(std::make_shared<CauseReader>()))};
+  static const auto* const marked = new std::shared_ptr<const Extensions>(
+      std::make_shared<Extensions>(Extensions()
+                                       .With(std::make_shared<HelperActor>())
+                                       .With(std::make_shared<CauseReader>())));
+  return {.dependencies = *marked};
 }
 
 }  // namespace quern::internal
