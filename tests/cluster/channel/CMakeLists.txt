@@ -15,8 +15,8 @@ quern_cc_test(
        wire/frames_test.cc wire/wire_faults_test.cc wire/wire_test.cc ../../../cluster/channel/fuzz/wire_fuzz.cc ../../examples/channels_test.cc
   DEPS quern_channel_storms quern::channel_actors quern::channel_wire_proto quern::topic_proto quern::runtime_testing absl::btree
        absl::flat_hash_set absl::synchronization)
-quern_test_unit(quern_channel_test topic topic/bridge_test.cc topic/durable_test.cc topic/durable_topic_test.cc topic/failed_jobs_test.cc
-                topic/system_topics_test.cc topic/topics_test.cc ../../examples/topics_test.cc)
+quern_test_unit(quern_channel_test topic topic/actor_cursor_test.cc topic/bridge_test.cc topic/durable_test.cc topic/durable_topic_test.cc
+                topic/failed_jobs_test.cc topic/system_topics_test.cc topic/topics_test.cc ../../examples/topics_test.cc)
 target_include_directories(quern_channel_test PRIVATE ${PROJECT_SOURCE_DIR}/cluster/channel/fuzz)
 
 # Channels on sockets, with processes that are killed; and the conformance suite of durable stores, also on a real nats-server.

@@ -101,6 +101,7 @@ class FeedLoop {
     if (!phase.Run() || !AwaitPredecessors()) return false;
     while (!phase.stopped()) {
       if (courier_->handle().size() == 0) {
+        courier_->NoteIdle();
         if (!phase.Rest()) return false;
         if (core().WakeOnChange(courier_->handle(), wake_)) return true;
         if (!phase.Call() || !phase.Run()) return false;

@@ -136,6 +136,7 @@ Status Broker::Subscribe(std::unique_ptr<Subscription> subscription) {
     }
     const uint64_t id = ++last_subscription_;
     subscription->Bind([signals = signals_, id] { signals->Wake(id); });
+    if (Cursor* cursor = subscription->cursor()) cursor->Bind(signals_, id);
     subscribers_.Add(id, std::move(subscription));
     if (subscribers_.interests_changed()) signals_->Poke();
   }

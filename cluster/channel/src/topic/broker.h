@@ -30,7 +30,8 @@ namespace quern::topic {
 
 class Broker {
  public:
-  explicit Broker(channel::WaitContext context) : context_(std::move(context)) {}
+  Broker(channel::WaitContext context, channel::DecodeScope decode_scope)
+      : context_(std::move(context)), subscribers_(*totals_, std::move(decode_scope)) {}
 
   const channel::WaitContext& context() const { return context_; }
   const std::shared_ptr<Totals>& totals() const { return totals_; }
@@ -95,7 +96,7 @@ class Broker {
 
  private:
   struct Listeners {
-    const Audience<Subscribers::Listed>& here;
+    const Audience<Subscribers::Group>& here;
     const Audience<Route>& elsewhere;
   };
 

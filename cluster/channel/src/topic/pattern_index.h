@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,6 +39,13 @@ class PatternIndex {
     PatternIndex& child = *found->second;
     child.Remove(pattern, value);
     if (child.values_.empty() && child.children_.empty()) children_.erase(found);
+  }
+
+  // Returns the values that were added with exactly this pattern.
+  std::span<const Value> ValuesOf(TopicPattern pattern) const {
+    if (pattern.empty()) return values_;
+    const PatternIndex* const child = Child(pattern.TakeLevel().text);
+    return child == nullptr ? std::span<const Value>() : child->ValuesOf(pattern);
   }
 
   // Calls `visit` with each matching value. It must not change the index.

@@ -27,7 +27,8 @@ struct Publication {
   std::string_view publisher{};
   bool interrupted = false;
   internal::Sign sign{};
-  bool stays = false;  // in this datacenter; it is not sent
+  bool stays = false;             // in this datacenter; it is not sent
+  const void* decoded = nullptr;  // a message of the subscription's type to copy; it is not sent
 };
 
 }  // namespace quern::topic

@@ -1,6 +1,7 @@
 #include "topic/subscription.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <utility>
 
 #include <absl/strings/str_cat.h>
@@ -11,10 +12,39 @@
 #include "local/passing_errors.h"
 #include "quern/channel/internal/parking.h"
 #include "quern/channel/topic_limits.h"
+#include "quern/runtime/internal/guarded_call.h"
 #include "quern/runtime/internal/message_type.h"
 #include "quern/support/backoff.h"
 
 namespace quern::topic {
+namespace {
+
+// Uninitialised memory for one message, on the stack unless the message is large.
+class MessageSlot {
+ public:
+  explicit MessageSlot(const channel::ValueType& type) {
+    if (type.size > sizeof(small_) || type.alignment > alignof(std::max_align_t))
+      large_ = {type, 1};
+  }
+  void* get() { return large_.get() != nullptr ? large_.get() : small_; }
+
+ private:
+  alignas(std::max_align_t) std::byte small_[1024];
+  channel::ValueMemory large_;
+};
+
+// An inlet needs the name of its type.
+constexpr channel::ValueType kCallType = [] {
+  channel::ValueType type = channel::LocalValueType<CursorCall>();
+  type.wire_name = [] { return std::string(); };
+  return type;
+}();
+
+channel::Identity IdentityOfCalls(channel::Identity of_messages) {
+  return {kCallType, std::move(of_messages.name), std::move(of_messages.context)};
+}
+
+}  // namespace
 
 Duration RedeliveryPause(uint64_t tries) {
   return support::Backoff(topic_limits::kRedeliveryPauseMin, topic_limits::kRedeliveryPauseMax)
@@ -36,14 +66,17 @@ Subscription::Subscription(Setup setup, channel::ReceiveHandle* handle)
       logger_(setup.logger),
       totals_(std::move(setup.totals)),
       spool_(std::move(setup.spool)),
-      slots_(type_.message, 2) {
-  const auto core = std::make_shared<channel::ChannelCore>(std::move(setup.identity), /*seed=*/0);
+      cursor_(std::move(setup.cursor)) {
+  const auto core = std::make_shared<channel::ChannelCore>(
+      cursor_ != nullptr ? IdentityOfCalls(std::move(setup.identity)) : std::move(setup.identity),
+      /*seed=*/0);
   const ReceiveOptions options{.buffer = setup.options.buffer,
                                .buffer_bytes = setup.options.buffer_bytes};
   end_ = core->OpenReceiver(options, /*id=*/1).value();  // a new channel has room for it
   inlet_ = channel::MakeInlet(end_);
   *handle = channel::ReceiveHandle(end_);
   if (spool_ != nullptr) spool_->Attach(this);
+  if (cursor_ != nullptr) cursor_->Attach(end_);
 }
 
 Subscription::~Subscription() {
@@ -83,37 +116,37 @@ bool Subscription::Store(const Publication& publication, uint64_t interruptions,
       absl::IsDataLoss(fit)) {
     return HoldOrLose(publication, ticket, fit);
   }
-  void* const message = slots_.get();
-  if (const Status read =
-          end_->core->identity().Decode(publication.value, publication.sign, message);
-      !read.ok()) {
+  MessageSlot slot(type_.message);
+  void* const message = slot.get();
+  if (const Status read = Build(publication, message); !read.ok()) {
     return HoldOrLose(publication, ticket, read);
   }
-  if (TopicHeader* header = type_.header(message)) {
-    header->topic = publication.topic;
-    header->node = publication.node;
-    header->sequence = publication.log_sequence;
-    header->interruptions = interruptions;
-  }
+  if (TopicHeader* header = type_.header(message)) header->interruptions = interruptions;
   const channel::ValueTag tag{.origin = {.sequence = publication.log_sequence},
                               .ticket = ticket,
                               .bytes = static_cast<uint32_t>(publication.value.size())};
-  Put put = TryPut(tag);
-  for (; put == Put::kFull && when_full_ == SlowSubscriber::kDropOldest; put = TryPut(tag))
+  Put put = TryPut(message, tag);
+  for (; put == Put::kFull && when_full_ == SlowSubscriber::kDropOldest; put = TryPut(message, tag))
     DropOldest();
   type_.message.destroy(message);
   if (put == Put::kDone) {
-    ++delivered_;
+    delivered_.store(delivered_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
     ++totals_->delivered;
   } else if (put == Put::kFull) {
     Lose(1);
-    if (when_full_ == SlowSubscriber::kDisconnect) {
-      End({.cause = CloseCause::kTooSlow,
-           .status = absl::ResourceExhaustedError(absl::StrCat(
-               "the subscriber is too slow for its buffer of ", end_->inbox.capacity()))});
-    }
+    if (when_full_ == SlowSubscriber::kDisconnect) End(TooSlow(end_->inbox.capacity()));
   }
   return put == Put::kDone;
+}
+
+Status Subscription::Build(const Publication& publication, void* slot) const {
+  if (publication.decoded != nullptr) {
+    const auto thrown = internal::ThrownBy([&] { type_.copy(slot, publication.decoded); });
+    return thrown.has_value() ? absl::UnknownError("the copy has thrown: " + *thrown) : Status();
+  }
+  Status read = end_->core->identity().Decode(publication.value, publication.sign, slot);
+  if (read.ok()) FillHeader(publication, type_.header(slot));
+  return read;
 }
 
 bool Subscription::HoldOrLose(const Publication& publication, uint64_t ticket, const Status& why) {
@@ -176,6 +209,7 @@ void Subscription::NoteParked(const StoredRecord& letter, const Status& written)
 }
 
 void Subscription::Lose(uint64_t count) {
+  if (cursor_ != nullptr) cursor_->Count({.lost = count});
   *lost_ += count;
   totals_->lost += count;
 }
@@ -196,18 +230,19 @@ std::function<void()> Subscription::LossCounter() {
   };
 }
 
-Subscription::Put Subscription::TryPut(channel::ValueTag tag) {
-  if (TopicHeader* header = type_.header(slots_.get())) header->lost = *lost_;
+Subscription::Put Subscription::TryPut(void* message, channel::ValueTag tag) {
+  if (TopicHeader* header = type_.header(message)) header->lost = *lost_;
   channel::Locked locked(*end_->core);
   if (end_->handles == 0 || ended_) return Put::kClosed;
   if (end_->inbox.NetworkRoom() == 0) return Put::kFull;
-  end_->inbox.Put(slots_.get(), tag, locked);
+  end_->inbox.Put(message, tag, locked);
   return Put::kDone;
 }
 
 void Subscription::DropOldest() {
   channel::HandleState no_handle;
-  channel::ReceivePlace place(&no_handle, slots_.get() + type_.message.size);
+  MessageSlot slot(type_.message);
+  channel::ReceivePlace place(&no_handle, slot.get());
   {
     const channel::Locked locked(*end_->core);
     if (end_->inbox.NetworkRoom() > 0) return;  // the subscriber has read meanwhile
@@ -218,7 +253,8 @@ void Subscription::DropOldest() {
 }
 
 void Subscription::End(const CloseReason& reason) {
-  if (!ended_.exchange(true)) end_->core->Shut(reason);
+  if (ended_.exchange(true)) return;
+  cursor_ != nullptr ? cursor_->End(reason) : end_->core->Shut(reason);
 }
 
 void Subscription::Abort(const Status& why) {

@@ -1,5 +1,6 @@
 // A Subscription is the hub's side of a Subscriber: it fills the receive buffer of a channel that has
-// no senders, and counts what does not arrive there.
+// no senders, and counts what does not arrive there. If it has a Cursor, that is its buffer, and the
+// channel only carries CursorCalls and the close.
 //
 // One thread at a time, except for Stats() and End(), which are thread-safe. If it has a Spool, the lock of
 // that orders the calls of Store(). Nothing waits.
@@ -23,6 +24,7 @@
 #include "quern/channel/internal/topic_type.h"
 #include "quern/channel/topic_stats.h"
 #include "quern/runtime/logger.h"
+#include "topic/cursor.h"
 #include "topic/interests.h"
 #include "topic/publication.h"
 #include "topic/spool.h"
@@ -36,6 +38,9 @@ struct Totals {
   std::atomic<uint64_t> other_type{0};
   std::atomic<uint64_t> interruptions{0};
 };
+
+// Tells a feed to take over the current message of a Cursor.
+struct CursorCall {};
 
 inline bool IsDurable(const SubscriptionOptions& options) {
   return options.replay.has_value() || !options.name.empty();
@@ -58,7 +63,8 @@ class Subscription {
     std::shared_ptr<Totals> totals;
     Logger& logger;  // not used after the hub has stopped
     std::function<void(std::string_view, std::string_view)> on_queue{};  // as in HubHooks
-    std::shared_ptr<Spool> spool{};  // shared with the feed of a stored subscription
+    std::shared_ptr<Spool> spool{};    // shared with the feed of a stored subscription
+    std::shared_ptr<Cursor> cursor{};  // shared with its reader
   };
 
   // Writes the subscriber's handle to `handle`.
@@ -68,6 +74,8 @@ class Subscription {
   Subscription& operator=(const Subscription&) = delete;
 
   const Interest& interest() const { return interest_; }
+  const TopicType& type() const { return type_; }
+  Cursor* cursor() const { return cursor_.get(); }  // may be null
   SlowSubscriber when_full() const { return when_full_; }
   Totals& totals() { return *totals_; }
 
@@ -113,8 +121,11 @@ class Subscription {
   void End(const CloseReason& reason);
   // Logs an error, and ends with it.
   void Abort(const Status& why);
-  bool ended() const { return ended_ || inlet_->state().closed; }
+  bool ended() const {
+    return ended_ || (cursor_ != nullptr && cursor_->ended()) || inlet_->state().closed;
+  }
 
+  // A Cursor has to add its own numbers.
   TopicStats::Subscription Stats() const;
 
  private:
@@ -122,7 +133,9 @@ class Subscription {
 
   // Holds or loses a message that does not decode. Returns true if it is held.
   bool HoldOrLose(const Publication& publication, uint64_t ticket, const Status& why);
-  Put TryPut(channel::ValueTag tag);
+  // Constructs the message in `slot` if it succeeds.
+  Status Build(const Publication& publication, void* slot) const;
+  Put TryPut(void* message, channel::ValueTag tag);
   void DropOldest();
 
   const TopicType& type_;
@@ -136,9 +149,9 @@ class Subscription {
   const std::shared_ptr<Totals> totals_;  // a reader of the log may outlive its hub
   std::shared_ptr<channel::ReceiveEnd> end_;
   std::shared_ptr<channel::Inlet> inlet_;
-  const std::shared_ptr<Spool> spool_;  // may be null
-  std::function<void()> wake_;          // set only with a spool
-  const channel::ValueMemory slots_;    // for the new message, and for one that is dropped
+  const std::shared_ptr<Spool> spool_;    // may be null
+  std::function<void()> wake_;            // set only with a spool
+  const std::shared_ptr<Cursor> cursor_;  // may be null
   std::atomic<uint64_t> delivered_{0};
   // It is shared with the results of LossCounter().
   const std::shared_ptr<std::atomic<uint64_t>> lost_ = std::make_shared<std::atomic<uint64_t>>(0);

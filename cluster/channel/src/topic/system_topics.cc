@@ -19,6 +19,7 @@
 #include "quern/runtime/internal/system_access.h"
 #include "quern/runtime/metrics.h"
 #include "quern/runtime/system.h"
+#include "topic/actor_cursor.h"
 #include "topic/subscription.h"
 #include "topic/subscription_kinds.h"
 
@@ -152,6 +153,16 @@ durable::Route SubscriptionRoute(System& system, const std::string& type, intern
 // The feeds of the actors and grains that subscribe.
 class SystemTopics::Listeners {
  public:
+  struct Halt {
+    void operator()(topic::Cursor* /*cursor*/) const { owner->Halt(); }
+    std::shared_ptr<topic::Cursor> owner;
+  };
+  // Its end halts the cursor at once, because the feed ends later.
+  struct Listener {
+    Feed feed;
+    std::unique_ptr<topic::Cursor, Halt> cursor{};
+  };
+
   // Returns false if the key has a feed that runs, or is about to get one.
   bool Reserve(const Key& key) {
     const absl::MutexLock lock(&mutex_);
@@ -166,15 +177,16 @@ class SystemTopics::Listeners {
   }
 
   // Keeps a feed, unless its reservation has been removed meanwhile.
-  void Fill(const Key& key, Feed feed) {
+  void Fill(const Key& key, Listener listener) {
     const absl::MutexLock lock(&mutex_);
-    if (const auto found = feeds_.find(key); found != feeds_.end()) found->second = std::move(feed);
+    if (const auto found = feeds_.find(key); found != feeds_.end())
+      found->second = std::move(listener);
   }
 
   Feed Withdraw(const Key& key) {
     const absl::MutexLock lock(&mutex_);
     auto entry = feeds_.extract(key);
-    return entry.empty() ? Feed() : std::move(entry.mapped()).value_or(Feed());
+    return entry.empty() ? Feed() : std::move(entry.mapped()).value_or(Listener()).feed;
   }
 
   bool Remove(const Key& key) {
@@ -189,10 +201,12 @@ class SystemTopics::Listeners {
   }
 
  private:
-  static bool Ended(const std::optional<Feed>& feed) { return feed.has_value() && feed->ended(); }
+  static bool Ended(const std::optional<Listener>& one) {
+    return one.has_value() && one->feed.ended();
+  }
 
   absl::Mutex mutex_;
-  std::map<Key, std::optional<Feed>> feeds_ ABSL_GUARDED_BY(mutex_);
+  std::map<Key, std::optional<Listener>> feeds_ ABSL_GUARDED_BY(mutex_);
   size_t sweep_at_ ABSL_GUARDED_BY(mutex_) = 1;
 };
 
@@ -204,7 +218,8 @@ SystemTopics::SystemTopics(System& system)
            .on_queue =
                [&system](std::string_view name, std::string_view type) {
                  system.Service<durable::Parking>().NoteQueue(name, type);
-               }}),
+               },
+           .before_publish = &internal::MessageSource::PostBatchedTells}),
       system_(system),
       listeners_(std::make_unique<Listeners>()) {}
 
@@ -215,10 +230,13 @@ Status SystemTopics::Add(std::string_view pattern, const topic::SubscriberType& 
   if (Status valid = CheckScope(pattern, options); !valid.ok()) return valid;
   const auto& kinds = system_.Service<topic::SubscriptionKinds>();
   if (target && kinds.Stores(*target, type)) return kinds.Add(*target, pattern, type, options);
-  return Listen(pattern, *type.values, target, options, type.delivered_name(),
-                [&type, target](channel::ReceiveHandle handle) {
-                  return type.make_courier(std::move(handle), target);
-                });
+  const auto cursor = topic::ActorCursor::MakeIfSuited(type, target, options);
+  const auto make_courier = [&type, target, cursor](channel::ReceiveHandle handle) {
+    return cursor != nullptr ? cursor->MakeCourier(std::move(handle))
+                             : type.make_courier(std::move(handle), target);
+  };
+  return Listen(pattern, *type.values, target, options, type.delivered_name(), make_courier,
+                /*resumes=*/false, /*spool=*/nullptr, cursor);
 }
 
 // The feed of a stored subscription must not end before its record is deleted.
@@ -234,13 +252,14 @@ Status SystemTopics::Remove(std::string_view pattern, const std::string& type,
 Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& type,
                             const Target& target, const SubscriptionOptions& options,
                             const std::string& delivered_type, const MakeCourier& make_courier,
-                            bool resumes, std::shared_ptr<topic::Spool> spool) {
+                            bool resumes, std::shared_ptr<topic::Spool> spool,
+                            const std::shared_ptr<topic::Cursor>& cursor) {
   if (!target) return durable::Explain(absl::NotFoundError("the Ref is empty"), "topic", pattern);
   const Key key(Ref<NoApi>::FromCell(target), pattern, type.message.wire_name());
   if (!listeners_->Reserve(key)) return absl::OkStatus();
   std::function<void()> count_loss;
   auto handle =
-      Open(pattern, type, options, target->Path(), &count_loss, resumes, std::move(spool));
+      Open(pattern, type, options, target->Path(), &count_loss, resumes, std::move(spool), cursor);
   channel::Redelivery redelivery;
   if (handle.ok() && topic::IsDurable(options)) {
     // The bytes of a TopicMessage have the sign within them.
@@ -268,7 +287,7 @@ Status SystemTopics::Listen(std::string_view pattern, const topic::TopicType& ty
     listeners_->Remove(key);
     return feed.status();
   }
-  listeners_->Fill(key, *std::move(feed));
+  listeners_->Fill(key, {*std::move(feed), {cursor.get(), {cursor}}});
   return absl::OkStatus();
 }
 

@@ -49,7 +49,7 @@ struct Topics::State {
                        : StderrLogger("topics", LogLevel::kWarn, LogFormat::kText, *options.clock)),
         logger(options.logger != nullptr ? *options.logger : *own_logger),
         broker(std::make_shared<topic::Broker>(
-            channel::WaitContext{options.clock, hooks.simulated_wait})) {}
+            channel::WaitContext{options.clock, hooks.simulated_wait}, hooks.decode_scope)) {}
 
   // Returns the log, which can no longer be replaced then.
   StatusOr<topic::TopicLog*> UseLog(std::string_view topic) {
@@ -169,6 +169,7 @@ StatusOr<Published> Topics::PublishBytes(std::string_view topic, std::string_vie
     return PublishAfterSaves(state_->broker, publication);
   }
   if (Status saved = channel::BeginSend(); !saved.ok()) return saved;
+  if (state_->hooks.before_publish != nullptr) state_->hooks.before_publish();
   if (!options.durable) {
     if (!options.id.empty()) return Refuse(topic, "only a durable message can have an id");
     return broker.Publish(publication, options.timeout, /*always=*/false);
@@ -188,12 +189,10 @@ StatusOr<Published> Topics::PublishBytes(std::string_view topic, std::string_vie
   return published;
 }
 
-StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
-                                              const topic::TopicType& type,
-                                              const SubscriptionOptions& options,
-                                              std::string listener,
-                                              std::function<void()>* count_loss, bool resumes,
-                                              std::shared_ptr<topic::Spool> spool) {
+StatusOr<channel::ReceiveHandle> Topics::Open(
+    std::string_view pattern, const topic::TopicType& type, const SubscriptionOptions& options,
+    std::string listener, std::function<void()>* count_loss, bool resumes,
+    std::shared_ptr<topic::Spool> spool, std::shared_ptr<topic::Cursor> cursor) {
   if (Status valid = ValidateTopicPattern(pattern); !valid.ok()) return valid;
   if (Status valid = CheckTypeName(pattern, type.message.wire_name()); !valid.ok()) return valid;
   if (options.buffer == 0 || options.buffer > kChannelBufferMax || options.buffer_bytes == 0) {
@@ -218,7 +217,8 @@ StatusOr<channel::ReceiveHandle> Topics::Open(std::string_view pattern,
                                  state_->broker->totals(),
                                  state_->logger,
                                  state_->hooks.on_queue,
-                                 std::move(spool)},
+                                 std::move(spool),
+                                 std::move(cursor)},
       &handle);
   if (count_loss != nullptr) *count_loss = subscription->LossCounter();
   Status added;

@@ -85,6 +85,8 @@ class Courier {
   virtual Status Take() = 0;
   // Asks the target with that value. Suspends.
   virtual Status Deliver(const AskOptions& options) = 0;
+  // Says that the feed has finished all values that it has taken, and finds no further one.
+  virtual void NoteIdle() {}
   virtual bool CanRepeat() const = 0;
   // Return that value, which is intact after Deliver() if CanRepeat(), and its origin.
   virtual void* value() = 0;
@@ -92,8 +94,10 @@ class Courier {
   virtual void Announce(ChannelClosed closed) = 0;
   // Append the bytes of that value, and replace it. They return false and an error unless the courier
   // is for a subscription.
-  virtual bool Encode(std::string* bytes) const = 0;
-  virtual Status Decode(std::string_view bytes) = 0;
+  virtual bool Encode(std::string* /*bytes*/) const { return false; }
+  virtual Status Decode(std::string_view /*bytes*/) {
+    return absl::UnimplementedError("the feed has no codec");
+  }
 };
 
 template <typename Api, typename T>
@@ -155,7 +159,7 @@ class CourierOf final : public Courier {
     if constexpr (kEncodes) {
       return Codec<T>::Decode(bytes, std::addressof(value_.emplace()));
     } else {
-      return absl::UnimplementedError("the feed has no codec");
+      return Courier::Decode(bytes);
     }
   }
 

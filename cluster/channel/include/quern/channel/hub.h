@@ -63,6 +63,8 @@ struct HubHooks {
   // Returns the buffer that the calling actor had in this hub before its restart, or an empty handle.
   ReceiveHandle (*reopen)(const void* hub, std::string_view name, const ValueType& type,
                           const ReceiveOptions& options) = nullptr;
+  // Runs in each Publish() before a subscriber can get the message, and without a lock.
+  void (*before_publish)() = nullptr;
 };
 }  // namespace channel
 

@@ -43,7 +43,8 @@ class SystemTopics final : public SystemService, public Topics {
   // Subscribes an actor or grain, whose Api accepts TopicMessage<T> or else T. It gets the next message
   // when its handler has returned, so the options apply as to any subscriber (feed.h). A durable
   // subscription repeats a message while the target is away, or fails with an error that may pass
-  // (docs/use/channels/topics.md).
+  // (docs/use/channels/topics.md). Actors of this process whose handlers take a const reference share
+  // one value.
   //
   // The subscription ends with Unsubscribe(), or when the actor stops. For a grain it outlasts the
   // activation, and a message activates the grain, on any node. Subscribing the same target to the same
@@ -87,7 +88,8 @@ class SystemTopics final : public SystemService, public Topics {
   Status Listen(std::string_view pattern, const topic::TopicType& type, const Target& target,
                 const SubscriptionOptions& options, const std::string& delivered_type,
                 const MakeCourier& make_courier, bool resumes = false,
-                std::shared_ptr<topic::Spool> spool = nullptr);
+                std::shared_ptr<topic::Spool> spool = nullptr,
+                const std::shared_ptr<topic::Cursor>& cursor = nullptr);
   Status Forget(std::string_view pattern, const std::string& type, const Target& target);
   // Acts as Forget(), but returns the feed instead of ending it.
   Feed Withdraw(std::string_view pattern, const std::string& type, const Target& target);

@@ -44,8 +44,9 @@ struct BridgeHost;
 class TopicBridge;
 }  // namespace internal
 namespace topic {
+class Cursor;
 class Spool;
-}
+}  // namespace topic
 
 // The receiving end of a subscription. It works in Select() as that of any channel does. The
 // subscription ends when its last copy is closed or destroyed.
@@ -169,12 +170,13 @@ class Topics {
   // As Subscribe(). `listener` stands for the subscription in the stats. `count_loss`, unless it
   // is null, receives a thread-safe function that counts one message of the subscription as lost.
   // A stored subscription that `resumes` has a higher limit than kDurableSubscriptionsMax, and a plain
-  // one has a `spool`.
+  // one has a `spool`. With a `cursor`, that gets the messages in place of the handle.
   StatusOr<channel::ReceiveHandle> Open(std::string_view pattern, const topic::TopicType& type,
                                         const SubscriptionOptions& options, std::string listener,
                                         std::function<void()>* count_loss = nullptr,
                                         bool resumes = false,
-                                        std::shared_ptr<topic::Spool> spool = nullptr);
+                                        std::shared_ptr<topic::Spool> spool = nullptr,
+                                        std::shared_ptr<topic::Cursor> cursor = nullptr);
 
   // Refuses a durable subscription that would miss the messages of other datacenters unawares.
   Status CheckScope(std::string_view pattern, const SubscriptionOptions& options) const;

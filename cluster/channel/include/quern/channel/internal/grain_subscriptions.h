@@ -14,6 +14,7 @@
 #include "quern/channel/feed.h"
 #include "quern/channel/internal/topic_type.h"
 #include "quern/runtime/grain_id.h"
+#include "quern/runtime/internal/message_source.h"
 #include "quern/runtime/internal/wire_table.h"
 
 namespace quern {
@@ -29,7 +30,18 @@ struct SubscriberType {
   const std::string& (*delivered_name)();
   std::unique_ptr<channel::Courier> (*make_courier)(
       channel::ReceiveHandle, const internal::CellPtr<internal::Cell>& target);
+  const internal::SourceType* source;  // null unless actors can share its messages
 };
+
+// Returns SubscriberType::source. The alternatives of a variant are no messages that could be shared.
+template <typename T, typename Api, typename Delivered>
+constexpr const internal::SourceType* SourceTypeOf() {
+  if constexpr (kIsShared<T> && Accepts<Api, Delivered>) {
+    if constexpr (std::is_void_v<ReplyOf<Api, Delivered>>)
+      return &internal::kSourceType<Api, Delivered>;
+  }
+  return nullptr;
+}
 
 template <typename T, typename Api>
 constexpr SubscriberType MakeSubscriberType() {
@@ -42,7 +54,8 @@ constexpr SubscriberType MakeSubscriberType() {
              const internal::CellPtr<internal::Cell>& target) -> std::unique_ptr<channel::Courier> {
             return std::make_unique<channel::CourierOf<Delivered, Api, /*kEncodes=*/true>>(
                 Receiver<Delivered>(std::move(handle)), Ref<Api>::FromCell(target));
-          }};
+          },
+          SourceTypeOf<T, Api, Delivered>()};
 }
 
 template <typename T, typename Api>

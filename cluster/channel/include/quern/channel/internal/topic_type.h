@@ -3,11 +3,13 @@
 #ifndef QUERN_CHANNEL_INTERNAL_TOPIC_TYPE_H_
 #define QUERN_CHANNEL_INTERNAL_TOPIC_TYPE_H_
 
+#include <cstddef>
 #include <new>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "quern/channel/internal/plain_data.h"
 #include "quern/channel/internal/value_type.h"
 #include "quern/channel/topic_options.h"
 
@@ -17,7 +19,24 @@ struct TopicType {
   channel::ValueType message;             // its name, sign and decoder are those of T
   TopicHeader* (*header)(void* message);  // returns null if the message is a bare T
   bool has_header = true;
+  // Null unless subscribers may share one decoded message.
+  void (*copy)(void* to, const void* from) = nullptr;
 };
+
+inline constexpr size_t kSharedAlignmentMax = 16;
+
+template <typename T>
+inline constexpr bool kIsShared = alignof(T) <= kSharedAlignmentMax && IsPlainData<T>();
+
+// Returns TopicType::copy for a Message that has a T.
+template <typename T, typename Message>
+constexpr decltype(TopicType::copy) CopierOf() {
+  if constexpr (kIsShared<T>) {
+    return [](void* to, const void* from) { new (to) Message(*static_cast<const Message*>(from)); };
+  } else {
+    return nullptr;
+  }
+}
 
 template <typename T>
 const std::string& TypeNameOf() {
@@ -30,6 +49,7 @@ constexpr TopicType MakeTopicType() {
   TopicType type{channel::LocalValueType<TopicMessage<T>>(), [](void* message) -> TopicHeader* {
                    return static_cast<TopicMessage<T>*>(message);
                  }};
+  type.copy = CopierOf<T, TopicMessage<T>>();
   type.message.wire_name = &channel::WireTypeName<T>::Get;
   type.message.sign = internal::SignOf<T>();
   type.message.decode = [](std::string_view bytes, void* to) {
@@ -47,7 +67,7 @@ inline constexpr TopicType kTopicType = MakeTopicType<T>();
 template <typename T>
 inline constexpr TopicType kBareTopicType{channel::NamedValueType<T>(),
                                           [](void*) -> TopicHeader* { return nullptr; },
-                                          /*has_header=*/false};
+                                          /*has_header=*/false, CopierOf<T, T>()};
 
 // A TopicMessage on its way to an actor or grain on another node.
 struct TravellingMessage {
