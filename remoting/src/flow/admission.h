@@ -29,13 +29,11 @@ class Admission {
 
   // Counts a message and returns true if there is room for it.
   bool Admit(uint64_t flow, uint32_t cost) {
-    Usage& usage = flows_[flow];
-    if (!HasRoom(usage, cost)) {
-      if (usage.messages == 0) flows_.Erase(&usage);
-      return false;
+    if (!HasRoom(flows_.AtMost(), cost)) {
+      const FlowUsage* const usage = flows_.Find(flow);
+      if (!HasRoom(usage == nullptr ? FlowUsage() : *usage, cost)) return false;
     }
-    ++usage.messages;
-    usage.bytes += cost;
+    flows_.Count(flow, {1, cost});
     bytes_ += cost;
     node_bytes_ += cost;
     return true;
@@ -43,7 +41,7 @@ class Admission {
 
   // Ends admitted messages: they were handled, dropped or lost.
   void Release(const FlowAmount& amount) {
-    Usage* const usage = flows_.Find(amount.flow);
+    FlowUsage* const usage = flows_.Find(amount.flow);
     QUERN_DCHECK(usage != nullptr);
     QUERN_DCHECK(amount.messages <= usage->messages && amount.bytes <= usage->bytes);
     usage->messages -= amount.messages;
@@ -65,18 +63,13 @@ class Admission {
   bool empty() const { return flows_.empty(); }
 
  private:
-  struct Usage {
-    uint64_t messages = 0;
-    uint64_t bytes = 0;
-  };
-
-  static bool Fits(const Usage& receiver, uint32_t cost, uint64_t used, uint64_t budget) {
+  static bool Fits(const FlowUsage& receiver, uint32_t cost, uint64_t used, uint64_t budget) {
     if (used < budget / 4 * 3) return true;
     const uint64_t free = budget - std::min(used, budget);
     return receiver.bytes <= free / 64 && cost <= free / 2;
   }
 
-  bool HasRoom(const Usage& receiver, uint32_t cost) const {
+  bool HasRoom(const FlowUsage& receiver, uint32_t cost) const {
     // Two messages of any size fit, because the reply to an ask arrives before its credit.
     return receiver.messages < options_.receiver_messages_max &&
            (receiver.messages < 2 || receiver.bytes + cost <= options_.receiver_bytes_max) &&
@@ -88,7 +81,7 @@ class Admission {
   uint64_t& node_bytes_;
   uint64_t budget_;
   uint64_t bytes_ = 0;
-  FlowTable<Usage> flows_;
+  FlowTable<FlowUsage> flows_;
 };
 
 }  // namespace quern::remoting

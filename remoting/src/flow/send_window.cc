@@ -8,10 +8,7 @@ namespace quern::remoting {
 
 void SendWindow::Charge(MessageSource& source, uint64_t flow, uint32_t cost) {
   QUERN_DCHECK(has_room());
-  Flow& charged = flows_[flow];
-  charged.source = &source;
-  ++charged.messages;
-  charged.bytes += cost;
+  flows_.Count(flow, {{1, cost}, &source});
   used_ += cost;
 }
 

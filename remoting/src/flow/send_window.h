@@ -73,10 +73,13 @@ class SendWindow {
   void End(const std::string& why);
 
  private:
-  struct Flow {
+  struct Flow : FlowUsage {
+    void Add(const Flow& more) {
+      FlowUsage::Add(more);
+      source = more.source;
+    }
+
     MessageSource* source = nullptr;
-    uint64_t messages = 0;
-    uint64_t bytes = 0;
   };
   // Messages that follow each other both in their source and on the connection.
   struct Run {

@@ -9,6 +9,7 @@
 #include "mailbox/queue_faults.h"
 #include "messaging/ask_outcome.h"
 #include "messaging/call_chain.h"
+#include "messaging/prefetch.h"
 #include "metrics/class_metrics.h"
 #include "scheduler/schedule.h"
 
@@ -129,6 +130,8 @@ void MessageReceiver::PostPastBounds(Envelope* envelope) {
   envelope->flags |= Envelope::kQueued;
   Push(envelope);
 }
+
+void MessageReceiver::PrefetchWork() const { PrefetchWaiting(queue_.First()); }
 
 bool MessageReceiver::SignalToCount() {
   Signal(kCountSignal);

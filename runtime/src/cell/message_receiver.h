@@ -98,6 +98,8 @@ class MessageReceiver : public Runnable {
   CellServices& services() const override { return static_cast<CellServices&>(environment()); }
   CellPtr<Cell> Handler() final { return CellPtr<Cell>::Share(this); }
 
+  void PrefetchWork() const override;
+
  protected:
   MessageReceiver(CellServices* services, uint64_t id) : Runnable(services, id) {}
   ~MessageReceiver() override { FreeSpent(queue_.last_spent()); }

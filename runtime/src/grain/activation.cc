@@ -18,6 +18,7 @@
 #include "grain/wake_state.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/prefetch.h"
 #include "quern/runtime/event_stream.h"
 #include "quern/runtime/internal/interrupted_tell.h"
 #include "record/record.h"
@@ -183,6 +184,17 @@ void Activation::SetIdleTimeout(Duration timeout) {
 
 void Activation::TakeBack(const std::vector<Envelope*>& messages) {
   for (size_t i = messages.size(); i > 0; --i) PushFront(messages[i - 1]);
+}
+
+void Activation::PrefetchOwnMemory() const {
+  PrefetchLines(this, sizeof *this);
+  PrefetchTurn();
+}
+
+void Activation::PrefetchWork() const {
+  constexpr size_t kObjectBytes = 128;
+  MailboxCell::PrefetchWork();
+  if (const void* const grain = object_.self()) PrefetchLines(grain, kObjectBytes);
 }
 
 void Activation::RunTurn(Worker& worker) { TurnOf(*this, worker); }

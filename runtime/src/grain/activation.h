@@ -147,6 +147,9 @@ class Activation final : public MailboxCell {
   // Senders do not check their asks: they count a message as accepted before they read the gate.
   void SetScreened(bool) override {}
 
+  void PrefetchOwnMemory() const override;
+  void PrefetchWork() const override;
+
   // Cell:
   std::string Path() const override { return grain_id().ToString(); }
   std::string_view PathView() override {

@@ -13,6 +13,7 @@
 #include "quern/runtime/grain_finder.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/internal/delivery_fence.h"
+#include "quern/runtime/internal/prefetch.h"
 #include "scheduler/own_thread.h"
 #include "scheduler/worker.h"
 
@@ -133,13 +134,15 @@ class GatheringCell final : public ProxyCell {
 GrainProxyCell::GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId&& id,
                                size_t hash)
     : ProxyCell(services, wire, hash ^ SeedOf(services)),
+      direct_route_(services),
       grain_(std::move(id), hash),
-      valid_(grain_.id.Validate()),
-      direct_route_(services) {}
+      valid_(grain_.id.Validate()) {}
 
 TellResult GrainProxyCell::Post(Envelope* envelope) {
   if (!HasLocalReads() && direct_route_.Post(envelope)) [[likely]]
     return TellResult::kAccepted;
+  PrefetchToRead(&grain_.id.key);
+  PrefetchToRead(&grain_.hash);
   return ProxyCell::Post(envelope);
 }
 

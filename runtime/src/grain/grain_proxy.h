@@ -52,9 +52,9 @@ class GrainProxyCell : public ProxyCell {
   TellResult Route(RemoteMessage message) override;
   GrainServices& grains() const { return static_cast<GrainServices&>(services()); }
 
+  DirectRoute direct_route_;
   KnownGrain grain_;
   const Status valid_;
-  DirectRoute direct_route_;
   Lazy<const std::string> path_;
 };
 

@@ -30,6 +30,17 @@ class CellList {
     return cell;
   }
 
+  // Fetches the memory of the next three turns, each one step further than the one behind it.
+  [[gnu::noinline]] void PrefetchTurns() const {
+    constexpr size_t kLineBytes = 64;
+    if (size_ < 3) return;
+    const Runnable* const second = head_->run_next_;
+    const auto* const third = reinterpret_cast<const char*>(second->run_next_);
+    for (size_t line = 0; line < 3; ++line) PrefetchToWrite(third + line * kLineBytes);
+    second->PrefetchOwnMemory();
+    head_->PrefetchWork();
+  }
+
   // Takes all of `other`, in its order.
   void Append(CellList* other) {
     if (other->empty()) return;

@@ -49,6 +49,7 @@ class InjectionQueue {
     absl::MutexLock lock(&mutex_);
     const size_t share = std::min({cells_.size() / workers + 1, cells_.size(), kBatchMax});
     for (size_t i = 0; i < share; ++i) queue->PushBack(cells_.PopFront());
+    queue->NoteBehind(cells_.size());
     size_.store(cells_.size(), std::memory_order_seq_cst);
     return share;
   }

@@ -148,8 +148,15 @@ class RunQueue {
     }
     Runnable* cell = list_.PopFront();
     ShowWaiting();
+    if (list_.size() + behind_ >= kColdFrom) [[unlikely]] {
+      list_.PrefetchTurns();
+      if (list_.empty()) behind_ = 0;
+    }
     return cell;
   }
+
+  // Notes that the last cells came from a queue in which so many are left. Owner only.
+  void NoteBehind(size_t cells) { behind_ = cells; }
 
   // Removes the older half of the FIFO, at most `max` cells.
   CellList PopOlderHalf(size_t max) {
@@ -207,6 +214,8 @@ class RunQueue {
   }
 
  private:
+  // So many waiting cells have left the processor's nearest cache by the time that they run.
+  static constexpr size_t kColdFrom = 256;
   static constexpr int kSlotStreakMax = 16;
   static constexpr int kListStreakMax = 16;
   static constexpr int kUnstartedBurst = 16;  // turns in a row; what they send waits
@@ -240,6 +249,7 @@ class RunQueue {
   int list_streak_ = 0;      // cells taken from list_ while unstarted ones wait
   int unstarted_burst_ = 0;  // unstarted cells left in the present burst
   unsigned unstarted_turns_ = 0;
+  size_t behind_ = 0;
   CellList list_;
   std::atomic<Runnable*> slot_{nullptr};
   std::atomic<size_t> waiting_{0};  // the sizes of list_ and unstarted_

@@ -92,6 +92,10 @@ class Runnable : public Cell {
 
   // Fetches what the next turn reads first. For the worker that has taken the cell.
   void PrefetchTurn() const { queue_.Prefetch(); }
+  // These fetch more of it, for a cell that has long waited in the caller's run queue. The second
+  // follows some time after the first, and fetches what that memory points to.
+  virtual void PrefetchOwnMemory() const { PrefetchTurn(); }
+  virtual void PrefetchWork() const {}
 
   // For a worker that is short of fibers (Admission) and has taken this cell from its run queue.
   // LookAhead() previews the next turn. RunSignalTurn() runs a turn that handles signals alone,
