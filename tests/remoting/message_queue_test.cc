@@ -54,5 +54,36 @@ TEST(MessageQueueTest, RepeatsComeOutAsTheyWentInAcrossBlocksAndSplices) {
   EXPECT_GT(repeats, 500);
 }
 
+// A repeat is written without a request id, a deadline, chunks or a look-up of its type.
+TEST(MessageQueueTest, OnlyAPlainTellOfTheSameTypeRepeatsAnother) {
+  const std::string layouts = "other";
+  const QueuedMessage tell{.encoded = {.type_name = "Add", .fields = "to a"}, .cost = 300};
+  const auto repeats = [](const QueuedMessage& first, const QueuedMessage& second) {
+    BufferPool buffers;
+    MessageQueue queue(buffers);
+    for (const QueuedMessage& message : {first, second}) {
+      std::string body = "body";
+      queue.Push(message, body);
+    }
+    QueuedMessage last = queue.Front();
+    queue.Pop(last);
+    return queue.NextRepeats(&last);
+  };
+  std::vector<QueuedMessage> others(5, tell);
+  others[0].is_ask = true;
+  others[1].is_large = true;
+  others[2].encoded.deadline = Time();
+  others[3].encoded.type_name = "Sub";
+  others[4].encoded.layouts = &layouts;
+  QueuedMessage elsewhere = tell;
+  elsewhere.encoded.fields = "to b";
+
+  EXPECT_TRUE(repeats(tell, elsewhere));
+  for (const QueuedMessage& other : others) {
+    EXPECT_FALSE(repeats(tell, other)) << &other - others.data();
+    EXPECT_FALSE(repeats(other, tell)) << &other - others.data();
+  }
+}
+
 }  // namespace
 }  // namespace quern::remoting

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <memory>
+#include <random>
 #include <string>
 
 #include <gtest/gtest.h>
@@ -67,6 +68,37 @@ TEST_F(OutboxTest, AClosedOutboxRefusesMessagesAndPostsNothing) {
   outbox_->Reply(1, 2, reply);
 
   EXPECT_FALSE(time_.Step());
+}
+
+// Its table counts the last messages late, and mostly decides by a bound for all receivers.
+TEST(AdmissionTest, EachReceiverGetsExactlyItsLimit) {
+  constexpr uint32_t kCost = 300;
+  WireOptions options;
+  options.receiver_messages_max = 20;
+  for (const unsigned receivers : {1U, 3U, 40U}) {
+    std::mt19937 random(receivers);
+    uint64_t node_bytes = 0;
+    Admission admission(options, node_bytes);
+    std::vector<uint64_t> unhandled(receivers);
+    int refused = 0;
+
+    for (int step = 0; step < 20'000; ++step) {
+      const uint64_t flow = 1 + random() % receivers;
+      uint64_t& count = unhandled[flow - 1];
+      if (count > 0 && random() % 15 == 0) {
+        const uint64_t handled = 1 + random() % count;
+        admission.Release({flow, handled, handled * kCost});
+        count -= handled;
+      } else {
+        const bool is_admitted = admission.Admit(flow, kCost);
+        ASSERT_EQ(is_admitted, count < options.receiver_messages_max) << step;
+        is_admitted ? void(++count) : void(++refused);
+      }
+      ASSERT_EQ(admission.empty(), node_bytes == 0) << step;
+    }
+
+    EXPECT_GT(refused, 100);
+  }
 }
 
 #ifdef QUERN_DCHECKS
