@@ -54,7 +54,7 @@ class alignas(kSharedAlignmentMax) SharedMessage {
 
   const TopicType& type() const { return type_; }
   size_t bytes() const { return bytes_; }  // encoded
-  void* message() { return envelope_.message(); }
+  void* message() { return envelope_.storage(); }
   // Returns the message as MessageSource::Lend() does.
   internal::Envelope* envelope() { return &envelope_; }
 
