@@ -46,7 +46,7 @@ TEST(LocationCacheTest, GrainsWithOneHashKeepTheirOwnLocations) {
 TEST(LocationCacheTest, ALargeCacheForgetsTheLocationsThatAreNotUsed) {
   LocationCache cache(100'000);
   const GrainId used("cart", "0");
-  for (int key = 0; key < 50'000; ++key) cache.Put({"cart", std::to_string(key)}, At(1, 5));
+  for (int key = 0; key < 50'000; ++key) cache.Put(GrainId{"cart", std::to_string(key)}, At(1, 5));
   const auto age = [&] {
     EXPECT_TRUE(cache.Find(used).has_value());
     for (size_t shard = 0; shard < kLocationShards; ++shard) cache.Age(shard);

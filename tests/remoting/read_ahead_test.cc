@@ -25,8 +25,8 @@ struct Sink final : BatchSink {
   }
   bool OnUser(const Arrival& arrival, UserMessage& message, const Status& refusal) override {
     return Note(absl::StrCat(arrival.request_id, " ", arrival.flow, " ", arrival.transfer, " ",
-                             message.type_name, " ", EnvelopeFields(message).bytes(), message.body,
-                             refusal.ToString()));
+                             message.type_name, " ", std::string(EnvelopeFields(message).bytes()),
+                             message.body, refusal.ToString()));
   }
   bool OnCancel(uint64_t request_id) override { return Note(absl::StrCat("cancel ", request_id)); }
   bool OnReply(const Arrival&, UserReply&) override { return false; }
