@@ -18,7 +18,8 @@ class MemoryTest(NodeTest):
         super().setUp()
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-        self.node = self.start().serving()
+        # The limit below counts addresses, which jemalloc would keep after their memory has been freed.
+        self.node = self.start(MALLOC_CONF="retain:false").serving()
         self.node.call("load/a/Blow")
         pid = self.node._process.pid
         size = int(pathlib.Path(f"/proc/{pid}/status").read_text().split("VmData:")[1].split()[0]) << 10
