@@ -1,6 +1,6 @@
 // A FlowTable counts the messages of each flow that are under way. Used by one thread at a time.
 //
-// The last few counts are not in the table yet. Those of one flow add up without a look-up, and the place of a new flow
+// The last few counts are not in the table yet. Counts of one flow add up without a look-up, and the place of a new flow
 // is loaded while the next messages are counted.
 
 #ifndef QUERN_REMOTING_SRC_FLOW_FLOW_TABLE_H_

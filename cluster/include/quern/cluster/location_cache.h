@@ -104,7 +104,7 @@ class LocationCache {
   size_t size() const;
 
  private:
-  // What many entries have in common.
+  // The fields that many entries have in common.
   struct Group {
     Epoch epoch;  // without its counter
     remoting::ProcessId process{};

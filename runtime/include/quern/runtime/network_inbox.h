@@ -35,7 +35,7 @@ struct ArrivedMessage {
   std::string_view layouts{};
 };
 
-// The grains that a message names. Those with an empty kind are none.
+// The grains that a message names. An empty kind stands for none.
 struct ExpectedGrains {
   const GrainId* receiver;
   const GrainId* sender;
