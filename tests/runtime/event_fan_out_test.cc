@@ -224,7 +224,7 @@ TEST_F(EventFanOutTest, ARowOfEventsArrivesInOrderBeforeTheReplyOfItsHandler) {
       all += std::to_string(i);
       events_.Publish(Report(&copies_, std::to_string(i)));
       if (i != 100) continue;
-      all += "-";
+      all += '-';
       for (const auto& reader : readers) reader.Tell(Report(&copies_, "-"));
     }
   });

@@ -247,7 +247,7 @@ DeadLetters::Line DeadLetters::TakeLine(const DeadLetter& letter) {
     times = groups_.Count(key, letter.at);
   }
   if (times == 0) return {};
-  if (times.has_value()) return {*times, *times == 1 ? letter.target : std::move(group)};
+  if (times.has_value()) return {*times, *times == 1 ? letter.target : group};
   const uint64_t shared = others_.Count({"", "", letter.reason}, letter.at).value_or(0);
   if (shared == 0) return {};
   const uint64_t earlier = std::exchange(unlogged_[static_cast<size_t>(letter.reason)], 0);

@@ -28,9 +28,9 @@ EpochGuard::EpochGuard(size_t grains_max)
     : shard_grains_max_(std::max<size_t>(1, grains_max / kShards)) {}
 
 [[gnu::always_inline]] inline EpochGuard::Slot* EpochGuard::Shard::Find(const GrainKey& key) {
-  const std::vector<Entry>& all = entries;
-  return by_hash.Find(key.table_id(),
-                      [&](const Slot& slot) { return key.Names(all[slot.entry].id); });
+  return by_hash.Find(key.table_id(), [&](const Slot& slot) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    return key.Names(entries[slot.entry].id);
+  });
 }
 
 EpochGuard::Slot& EpochGuard::Add(Shard& shard, const GrainKey& key) const {
