@@ -2,10 +2,12 @@
 
 import collections
 import concurrent.futures
+import os
 import pathlib
 import resource
 import selectors
 import unittest
+import unittest.mock
 
 from nodes import PATIENCE, NodeTest, Stream
 
@@ -19,7 +21,8 @@ class MemoryTest(NodeTest):
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
         # The limit below counts addresses, which jemalloc would keep after their memory has been freed.
-        self.node = self.start(MALLOC_CONF="retain:false").serving()
+        self.enterContext(unittest.mock.patch.dict(os.environ, MALLOC_CONF="retain:false"))
+        self.node = self.start().serving()
         self.node.call("load/a/Blow")
         pid = self.node._process.pid
         size = int(pathlib.Path(f"/proc/{pid}/status").read_text().split("VmData:")[1].split()[0]) << 10
