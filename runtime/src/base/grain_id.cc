@@ -7,6 +7,7 @@
 
 // The hash of a short id costs less than a call into the shared library.
 #define XXH_INLINE_ALL
+#define XXH_NO_INLINE_HINTS 1  // GCC cannot follow them at -Og
 #include <xxhash.h>
 
 #include <absl/strings/ascii.h>
