@@ -39,7 +39,7 @@ TellResult TellBatcher::TellAgain(Cell* to, Envelope* envelope) {
 }
 
 // A refused chain becomes dead letters, and what their subscribers are told may be held in turn. None of that
-// may stay, because the caller goes on with another target.
+// may stay, because the caller continues with another target.
 void TellBatcher::Push() {
   do {
     PushOnce();
