@@ -16,9 +16,16 @@ run_ctest_for_races() {
   fail "tests of tsan" "ThreadSanitizer has left reports in $reports" "less $first"
 }
 
-# run_in_shards PROGRAM: one process per core, each with a share of the tests
+# run_in_shards PROGRAM: one process per core, each with a share of the tests. Only the end of the log is shown, so the causes of a
+# failure are repeated there.
 run_in_shards() {
-  seq 0 $((jobs - 1)) | xargs -P "$jobs" -I '{}' env "GTEST_TOTAL_SHARDS=$jobs" 'GTEST_SHARD_INDEX={}' "$1" --gtest_brief=1
+  local log=$1.log
+  seq 0 $((jobs - 1)) | xargs -P "$jobs" -I '{}' env "GTEST_TOTAL_SHARDS=$jobs" 'GTEST_SHARD_INDEX={}' "$1" --gtest_brief=1 >"$log" 2>&1 &&
+    return
+  cat "$log"
+  echo "The failures were:"
+  grep -E -A 3 ': Failure$|^\[  FAILED  \]|^SUMMARY: |^xargs: |[Cc]heck failed' "$log" | grep -vE ' (INFO|WARN) ' | head -n 24 | cut -c -300
+  return 1
 }
 
 cmd_sanitize() {
