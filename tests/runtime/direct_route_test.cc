@@ -114,6 +114,22 @@ TEST_F(DirectRouteTest, KeepsTheOrderAcrossTwoRefsToOneGrain) {
   EXPECT_EQ(journal().Text(), Numbers(0, 100));
 }
 
+// The router shows the order in which the messages leave the handler.
+TEST_F(DirectRouteTest, AnAskWithoutADirectRouteFollowsTheBatchedTells) {
+  Run([&](Context&) {
+    for (int i = 0; i < 20; ++i) grain_.Tell(Note{"early"});
+    system_->network_port().SetRouter(&router_);
+    EXPECT_FALSE(system_->Grain<TallyApi>("a").Ask(Get{}, hours(1)).ok());
+    grain_.Tell(Note{"late"});
+  });
+
+  while (router_.Take().second.type_name() != "test.Get") continue;
+  std::string behind_the_ask;
+  router_.Take().second.Encode(&behind_the_ask);
+
+  EXPECT_EQ(behind_the_ask, "late");
+}
+
 TEST_F(DirectRouteTest, MessagesForADeactivatingGrainReachTheNextActivationInOrder) {
   Run([&](Context&) {
     for (int i = 0; i < 10; ++i) grain_.Tell(Note{std::to_string(i)});

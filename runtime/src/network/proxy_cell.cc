@@ -13,6 +13,7 @@
 #include "network/router_call.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/runtime/logger.h"
+#include "scheduler/worker.h"
 
 namespace quern::internal {
 namespace {
@@ -54,6 +55,9 @@ TellResult ProxyCell::Post(Envelope* envelope) {
     DropEnvelope(envelope, services_.Refused(StopError(Path() + ": the system has stopped")));
     return TellResult::kStopped;
   }
+  // The handler's batched tells may be meant for the same receiver.
+  if (Worker* worker = Worker::Current(); worker != nullptr && envelope->is_ask())
+    worker->tells().End();
   StampEnvelope(*envelope, wire_->Find(*envelope));
   envelope->extra->target = CellPtr<Cell>::Share(this);
   // The Codec or a home rule may throw. The RemoteMessage then fails its message as it is destroyed.
