@@ -1,4 +1,4 @@
-# Finds Chart.js, which draws the charts of the dashboard (docs/dashboard.md).
+# Finds Chart.js, which draws the charts of the dashboard (docs/operate/dashboard.md).
 set(QUERN_CHART_JS "" CACHE FILEPATH "The UMD build of Chart.js 3 or 4; empty: that of libjs-chart.js, if it is installed; OFF: no charts")
 
 # quern_find_chart_library(result packaged): sets `result` to the file to embed, or to "". `packaged` is where the package puts it.

@@ -295,7 +295,8 @@ struct ClusterNodeOptions {
   // Accepts one change of the home rule or of scopes, whose state was moved. Its refusal names the id.
   std::string accept_new_homes = {};
   // Start() compares the program with its stores, prints what they would refuse, and ends the process: with
-  // the status 1 if there is anything. It changes nothing (docs/operate/releases.md). --check-release
+  // the status 1 if there is anything, or 2 if it could not check all data. It changes nothing
+  // (docs/operate/releases.md). --check-release
   bool check_release = false;
 
   // Takes the place of the global store for the homes of all datacenters with this `region`, which then fail over
