@@ -10,8 +10,9 @@ quern_cc_test(
        quern::sqlite_state_store PkgConfig::SQLITE3)
 quern_test_unit(quern_cluster_test control_plane control_plane_state_store_fault_test.cc control_plane_state_store_test.cc
                 creation_tally_test.cc embedded_control_plane_test.cc keys_test.cc linearizability_test.cc read_window_test.cc
-                roll_call_test.cc scoped_control_plane_test.cc state_eraser_test.cc state_transfer_test.cc store_guard_test.cc
-                store_incarnation_test.cc stored_text_test.cc unknown_write_test.cc wake_event_test.cc ../examples/control_plane_kit_test.cc)
+                roll_call_test.cc scoped_control_plane_test.cc state_eraser_test.cc state_page_test.cc state_transfer_test.cc
+                store_guard_test.cc store_incarnation_test.cc stored_text_test.cc unknown_write_test.cc wake_event_test.cc
+                ../examples/control_plane_kit_test.cc)
 
 # The renewal, loss, replacement and observation of leases, in virtual time.
 quern_cc_test(
