@@ -20,6 +20,7 @@
 #include "cell/disposition.h"
 #include "cell/mailbox_cell.h"
 #include "memory/blocks.h"
+#include "messaging/prefetch.h"
 #include "quern/runtime/context.h"
 #include "scheduler/schedule.h"
 #include "scheduler/worker.h"
@@ -99,6 +100,9 @@ QUERN_ALWAYS_INLINE MailboxCell::TurnEnd MailboxCell::MessageLoop(Kind& self, Tu
       // In a chain of tells each message names one further back. Fetching that one now hides the
       // time that it takes from the sender's cache to this one.
       PrefetchToRead(NamedBy(*envelope));
+      // Other messages of a backlog have left the cache, so the next one loads during this handler.
+      if (const MailboxNode* behind = envelope->next.load(std::memory_order_relaxed))
+        PrefetchLines(behind, 2 * sizeof(Envelope));
       if (envelope->is_wake_marker()) [[unlikely]] {
         EndWakeMarker(turn, *envelope);
         continue;
