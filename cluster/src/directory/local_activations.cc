@@ -26,8 +26,21 @@ LocalActivations::LocalActivations(Activate activate, std::shared_ptr<Executor> 
 
 // ---- Any thread
 
+LocalActivations::Start* LocalActivations::Shard::FindStarting(const GrainKey& key) {
+  return starting.Find(key.table_id(), [&](const Start& one) { return key.Names(one.placed->id); });
+}
+
+std::unique_ptr<LocalActivations::Placed>* LocalActivations::Shard::FindActive(
+    const GrainKey& key) {
+  return active.Find(key.table_id(), [&](const auto& placed) { return key.Names(placed->id); });
+}
+
+LocalActivations::Shard& LocalActivations::ShardOf(size_t hash) const {
+  return shards_[(hash >> 48) % kLocalShards];
+}
+
 std::shared_ptr<const LocalPermit> LocalActivations::PermitFor(const GrainId& id) {
-  Shard& shard = shards_[IndexOf(GrainIdHash()(id))];
+  Shard& shard = ShardOf(GrainIdHash()(id));
   const absl::MutexLock placing(&shard.placing);
   return shard.permit;
 }
@@ -39,25 +52,26 @@ void LocalActivations::TakeStep(const GrainId& id, const PlacementStep& step, bo
 
 std::optional<StepResult> LocalActivations::Begin(const GrainId& id, const PlacementStep& step,
                                                   bool only_new, StepDone& done) {
-  const size_t hash = GrainIdHash()(id);
-  Shard& shard = shards_[IndexOf(hash)];
+  const GrainKey key(id);
+  Shard& shard = ShardOf(key.hash);
+  ABSL_TS_UNCHECKED_READ(shard.active).Prefetch(key.table_id());
   const absl::MutexLock placing(&shard.placing);
-  if (shard.permit == nullptr || shard.claims.contains(hash)) return StepResult();
+  if (shard.permit == nullptr || shard.claims.contains(key.hash)) return StepResult();
   const std::optional<Part> part = shard.permit->PartIn(id, step);
   if (!part.has_value() || clock_->Now() >= shard.serving_until) return StepResult();
   if (part == Part::kOwner && step.epoch.counter != 0) {
-    Settle(shard, id, step.epoch);
+    Settle(shard, key, step.epoch);
     return StepResult();
   }
   Record record{.epoch = step.epoch, .host = step.host, .part = *part};
   {
     const absl::MutexLock lock(&shard.mutex);
-    if (const auto known = shard.active.find(id); known != shard.active.end()) {
-      return !only_new && Repeats(record, known->second) ? StepResult{known->second.epoch, true}
-                                                         : StepResult();
+    if (const auto* const active = shard.FindActive(key)) {
+      const Record& known = (*active)->record;
+      return !only_new && Repeats(record, known) ? StepResult{known.epoch, true} : StepResult();
     }
     if (!shard.permit->IsOfThisView(step.epoch)) return StepResult();
-    if (shard.starting.size() >= kStartingPerShardMax || shard.starting.contains(id))
+    if (shard.starting.size() >= kStartingPerShardMax || shard.FindStarting(key) != nullptr)
       return StepResult();
     if (part != Part::kHost) {
       record.epoch.counter = NextCounter();
@@ -66,34 +80,37 @@ std::optional<StepResult> LocalActivations::Begin(const GrainId& id, const Place
       return StepResult();
     }
     ++CountOf(*part);
-    shard.starting.emplace(id, Start{record, part == Part::kOwner ? nullptr : std::move(done)});
+    shard.starting.Add(key.table_id()) = {std::make_unique<Placed>(id, record),
+                                          part == Part::kOwner ? nullptr : std::move(done)};
   }
   WatchStarts();
   if (part == Part::kOwner) return StepResult{record.epoch};
-  activate_(id, record.epoch,
-            [self = shared_from_this(), id, epoch = record.epoch](
-                const StatusOr<ActivationInfo>& info) { self->OnStarted(id, epoch, info); });
+  activate_(
+      id, record.epoch,
+      [self = shared_from_this(), id, hash = key.hash, epoch = record.epoch](
+          const StatusOr<ActivationInfo>& info) { self->OnStarted({id, hash}, epoch, info); });
   return std::nullopt;
 }
 
-std::optional<StepDone> LocalActivations::Settle(Shard& shard, const GrainId& id,
+std::optional<StepDone> LocalActivations::Settle(Shard& shard, const GrainKey& key,
                                                  const Epoch& epoch) {
   const absl::MutexLock lock(&shard.mutex);
-  const auto found = shard.starting.find(id);
-  if (found == shard.starting.end() || found->second.record.epoch != epoch) return std::nullopt;
-  const auto start = shard.starting.extract(found);
-  start.mapped().record.is_active = true;
-  shard.active.emplace(std::move(start.key()), start.mapped().record);
-  return std::move(start.mapped().caller);
+  Start* const found = shard.FindStarting(key);
+  if (found == nullptr || found->placed->record.epoch != epoch) return std::nullopt;
+  std::unique_ptr<Placed>& active = shard.active.Add(key.table_id());
+  active = std::move(found->placed);
+  active->record.is_active = true;
+  StepDone caller = std::move(found->caller);
+  shard.starting.Erase(found);
+  return caller;
 }
 
-void LocalActivations::OnStarted(const GrainId& id, const Epoch& epoch,
+void LocalActivations::OnStarted(const GrainKey& key, const Epoch& epoch,
                                  const StatusOr<ActivationInfo>& info) {
   if (info.ok() && info->epoch == epoch) {
-    Shard& shard = shards_[IndexOf(GrainIdHash()(id))];
-    if (const auto caller = Settle(shard, id, epoch)) return (*caller)({epoch, true});
+    if (const auto caller = Settle(ShardOf(key.hash), key, epoch)) return (*caller)({epoch, true});
   }
-  executor_->Post([self = shared_from_this(), id, epoch, info] {
+  executor_->Post([self = shared_from_this(), id = *key.id, epoch, info] {
     if (self->roles_ == nullptr) return;
     self->HandOver(id);
     self->roles_->OnStarted(id, epoch, info);
@@ -115,7 +132,7 @@ void LocalActivations::HandOverSlowOnes() {
   watching_.store(false);
   if (roles_ == nullptr) return;
   bool has_young = false;
-  const std::vector<GrainId> slow = Starting([&has_young](Start& start) {
+  const std::vector<GrainId> slow = Starting([&has_young](const Start& start) {
     has_young = has_young || !start.is_old;
     return std::exchange(start.is_old, true);
   });
@@ -124,13 +141,13 @@ void LocalActivations::HandOverSlowOnes() {
   if (has_young) WatchStarts();
 }
 
-std::vector<GrainId> LocalActivations::Starting(absl::FunctionRef<bool(Start&)> selects) {
+std::vector<GrainId> LocalActivations::Starting(absl::FunctionRef<bool(const Start&)> selects) {
   std::vector<GrainId> ids;
   for (Shard& shard : shards_) {
     const absl::MutexLock lock(&shard.mutex);
-    for (auto& [id, start] : shard.starting) {
-      if (selects(start)) ids.push_back(id);
-    }
+    shard.starting.ForEach([&](uint64_t, const Start& start) {
+      if (selects(start)) ids.push_back(start.placed->id);
+    });
   }
   return ids;
 }
@@ -151,35 +168,41 @@ void LocalActivations::SetServingUntil(Time until) {
 
 LocalActivations::Claim LocalActivations::Take(const GrainId& id) {
   if (!enabled()) return {};
-  const size_t hash = GrainIdHash()(id);
-  Shard& shard = shards_[IndexOf(hash)];
+  const GrainKey key(id);
+  Shard& shard = ShardOf(key.hash);
   {
     const absl::MutexLock placing(&shard.placing);
-    shard.claims.insert(hash);
+    shard.claims.insert(key.hash);
   }
-  Claim claim(this, hash);
-  if (const std::optional<Start> taken = Extract(shard, id)) {
-    --CountOf(taken->record.part);
-    roles_->Adopt(id, taken->record);
+  Claim claim(this, key.hash);
+  if (const std::optional<Start> taken = Extract(shard, key)) {
+    --CountOf(taken->placed->record.part);
+    roles_->Adopt(id, taken->placed->record);
     if (taken->caller) taken->caller({});
   }
   return claim;
 }
 
 void LocalActivations::Release(size_t hash) {
-  Shard& shard = shards_[IndexOf(hash)];
+  Shard& shard = ShardOf(hash);
   const absl::MutexLock placing(&shard.placing);
   shard.claims.erase(shard.claims.find(hash));
   quern::internal::ShrinkIfSparse(shard.claims);
 }
 
-std::optional<LocalActivations::Start> LocalActivations::Extract(Shard& shard, const GrainId& id) {
+std::optional<LocalActivations::Start> LocalActivations::Extract(Shard& shard,
+                                                                 const GrainKey& key) {
   const absl::MutexLock lock(&shard.mutex);
-  quern::internal::ShrinkIfSparse(shard.active);
-  if (const auto active = shard.active.extract(id)) return Start{active.mapped()};
-  const auto starting = shard.starting.extract(id);
-  if (starting.empty()) return std::nullopt;
-  return std::move(starting.mapped());
+  std::optional<Start> taken;
+  if (auto* const active = shard.FindActive(key)) {
+    taken = Start{std::move(*active)};
+    shard.active.Erase(active);
+    shard.active.ShrinkIfSparse();
+  } else if (Start* const starting = shard.FindStarting(key)) {
+    taken = std::move(*starting);
+    shard.starting.Erase(starting);
+  }
+  return taken;
 }
 
 void LocalActivations::HandOverIf(absl::FunctionRef<bool(const GrainId&, const Record&)> selects) {
@@ -196,35 +219,38 @@ void LocalActivations::HandOverStarting() {
 
 bool LocalActivations::End(const GrainId& id, const Epoch& epoch) {
   if (!enabled()) return false;
-  Shard& shard = shards_[IndexOf(GrainIdHash()(id))];
+  const GrainKey key(id);
+  Shard& shard = ShardOf(key.hash);
   const absl::MutexLock lock(&shard.mutex);
-  const auto found = shard.active.find(id);
-  if (found == shard.active.end() || found->second.epoch != epoch) return false;
-  if (found->second.part != Part::kBoth) return false;
-  shard.active.erase(found);
-  quern::internal::ShrinkIfSparse(shard.active);
+  const auto* const active = shard.FindActive(key);
+  if (active == nullptr) return false;
+  if (const Record& its = (*active)->record; its.epoch != epoch || its.part != Part::kBoth)
+    return false;
+  shard.active.Erase(active);
+  shard.active.ShrinkIfSparse();
   --CountOf(Part::kBoth);
   return true;
 }
 
 Epoch LocalActivations::EpochOf(const GrainId& id) const {
   if (!enabled()) return {};
-  const Shard& shard = shards_[IndexOf(GrainIdHash()(id))];
+  const GrainKey key(id);
+  Shard& shard = ShardOf(key.hash);
   const absl::MutexLock lock(&shard.mutex);
-  const auto hosted = [](const Record& its) {
-    return its.part == Part::kOwner ? Epoch() : its.epoch;
+  const auto hosted = [](const Placed& its) {
+    return its.record.part == Part::kOwner ? Epoch() : its.record.epoch;
   };
-  if (const auto found = shard.active.find(id); found != shard.active.end())
-    return hosted(found->second);
-  const auto found = shard.starting.find(id);
-  return found == shard.starting.end() ? Epoch() : hosted(found->second.record);
+  if (const auto* const active = shard.FindActive(key)) return hosted(**active);
+  const Start* const starting = shard.FindStarting(key);
+  return starting == nullptr ? Epoch() : hosted(*starting->placed);
 }
 
 void LocalActivations::ForEach(absl::FunctionRef<void(const GrainId&, const Record&)> visit) const {
+  const auto show = [&](const Placed& placed) { visit(placed.id, placed.record); };
   for (const Shard& shard : shards_) {
     const absl::MutexLock lock(&shard.mutex);
-    for (const auto& [id, start] : shard.starting) visit(id, start.record);
-    for (const auto& [id, record] : shard.active) visit(id, record);
+    shard.starting.ForEach([&](uint64_t, const Start& start) { show(*start.placed); });
+    shard.active.ForEach([&](uint64_t, const auto& placed) { show(*placed); });
   }
 }
 

@@ -24,7 +24,6 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <unordered_map>
 #include <unordered_set>
 #include <utility>
 #include <vector>
@@ -35,6 +34,8 @@
 
 #include "directory/past_activations.h"
 #include "quern/cluster/grain_directory.h"
+#include "quern/runtime/internal/flat_table.h"
+#include "quern/runtime/internal/grain_key.h"
 
 namespace quern::cluster::internal {
 
@@ -155,15 +156,26 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
   void RaiseCounter(uint64_t at_least);
 
  private:
-  struct Start {
+  using GrainKey = quern::internal::GrainKey;
+
+  struct Placed {
+    GrainId id;
     Record record;
+  };
+
+  struct Start {
+    std::unique_ptr<Placed> placed;
     StepDone caller{};
-    bool is_old = false;  // HandOverSlowOnes() has seen it
+    mutable bool is_old = false;  // HandOverSlowOnes() has seen it
   };
 
   // `placing` is held until the runtime has the activation, which may report a failure within that call.
   // So the tables have a lock of their own, which is taken second.
   struct alignas(64) Shard {
+    // These return null if the table lacks the grain. Two grains may have the same hash, so the name decides.
+    Start* FindStarting(const GrainKey& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
+    std::unique_ptr<Placed>* FindActive(const GrainKey& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
+
     absl::Mutex placing;
     std::shared_ptr<const LocalPermit> permit ABSL_GUARDED_BY(placing);
     Time serving_until ABSL_GUARDED_BY(placing) = Time::min();
@@ -171,30 +183,29 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
     std::unordered_multiset<size_t> claims ABSL_GUARDED_BY(placing);
 
     mutable absl::Mutex mutex;
-    std::unordered_map<GrainId, Start, GrainIdHash> starting ABSL_GUARDED_BY(mutex);
-    std::unordered_map<GrainId, Record, GrainIdHash> active ABSL_GUARDED_BY(mutex);
+    quern::internal::FlatTable<Start> starting ABSL_GUARDED_BY(mutex);
+    quern::internal::FlatTable<std::unique_ptr<Placed>> active ABSL_GUARDED_BY(mutex);
   };
 
-  // Uses the high bits, because the tables inside the shard use the low ones.
-  size_t IndexOf(size_t hash) const { return (hash >> 48) % shards_.size(); }
+  Shard& ShardOf(size_t hash) const;
   void Release(size_t hash);
   // Returns the result of the step, or nothing if an activation has begun, which takes `done`.
   std::optional<StepResult> Begin(const GrainId& id, const PlacementStep& step, bool only_new,
                                   StepDone& done);
   // Moves a starting grain to the active ones. Returns its caller, or nothing if it does not start here.
-  static std::optional<StepDone> Settle(Shard& shard, const GrainId& id, const Epoch& epoch);
+  static std::optional<StepDone> Settle(Shard& shard, const GrainKey& key, const Epoch& epoch);
   std::atomic<size_t>& CountOf(Part part) { return counts_[static_cast<size_t>(part)]; }
-  std::optional<Start> Extract(Shard& shard, const GrainId& id);
-  void OnStarted(const GrainId& id, const Epoch& epoch, const StatusOr<ActivationInfo>& info);
+  static std::optional<Start> Extract(Shard& shard, const GrainKey& key);
+  void OnStarted(const GrainKey& key, const Epoch& epoch, const StatusOr<ActivationInfo>& info);
   void WatchStarts();
   void HandOverSlowOnes();
   // Returns the starting grains that `selects` accepts.
-  std::vector<GrainId> Starting(absl::FunctionRef<bool(Start&)> selects);
+  std::vector<GrainId> Starting(absl::FunctionRef<bool(const Start&)> selects);
 
   const Activate activate_;
   const std::shared_ptr<Executor> executor_;
   Clock* const clock_ = nullptr;
-  std::vector<Shard> shards_;
+  mutable std::vector<Shard> shards_;
   Roles* roles_ = nullptr;  // executor only
   EndedEpochs ended_{kEndedActivationsMax};
   std::atomic<bool> watching_{false};  // a timer will call HandOverSlowOnes()
