@@ -27,9 +27,9 @@ quern_cc_test(
   NAME quern_node_test
   SRCS absences_test.cc actor_address_test.cc actor_spawner_test.cc actor_watch_test.cc actor_wire_test.cc ask_many_test.cc
        client_rules_test.cc client_test.cc contacts_test.cc eager_grains_test.cc exit_lock_test.cc grain_caller_test.cc
-       kinds_of_others_test.cc member_list_test.cc named_actors_test.cc node_activation_test.cc node_address_test.cc node_context_test.cc
-       node_failure_test.cc node_fence_test.cc node_leaving_test.cc node_passage_test.cc node_security_test.cc node_test.cc
-       not_activated_test.cc process_identity_test.cc remote_actors_test.cc run_and_wait_test.cc view_publisher_test.cc
+       kinds_of_others_test.cc member_list_test.cc named_actors_test.cc node_activation_test.cc node_address_test.cc node_collision_test.cc
+       node_context_test.cc node_failure_test.cc node_fence_test.cc node_leaving_test.cc node_passage_test.cc node_security_test.cc
+       node_test.cc not_activated_test.cc process_identity_test.cc remote_actors_test.cc run_and_wait_test.cc view_publisher_test.cc
        ../../cluster/fuzz/actor_message_fuzz.cc
   DEPS quern::cluster quern::cluster_proto quern::control_plane_embedded quern::runtime_testing
   LABELS integration)

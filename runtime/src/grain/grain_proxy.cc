@@ -65,7 +65,7 @@ void TrackForLocalReads(const ProxyCell& proxy, Envelope& message) {
 class IfActiveCell final : public ProxyCell {
  public:
   IfActiveCell(GrainServices& services, const WireTable* table, GrainId id)
-      : ProxyCell(services, table, GrainIdHash()(id) ^ SeedOf(services)), id_(std::move(id)) {}
+      : ProxyCell(services, table, StableHash(id, SeedOf(services))), id_(std::move(id)) {}
 
   std::string_view kind() const override { return id_.kind; }
   std::string Path() const override { return id_.ToString(); }
@@ -131,11 +131,11 @@ class GatheringCell final : public ProxyCell {
 
 }  // namespace
 
-GrainProxyCell::GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId&& id,
-                               size_t hash)
-    : ProxyCell(services, wire, hash ^ SeedOf(services)),
+// The id has a hash of its own, because a client can choose keys whose hashes without a seed are equal.
+GrainProxyCell::GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId id)
+    : ProxyCell(services, wire, StableHash(id, SeedOf(services))),
       direct_route_(services),
-      grain_(std::move(id), hash),
+      grain_(std::move(id)),
       valid_(grain_.id.Validate()) {}
 
 TellResult GrainProxyCell::Post(Envelope* envelope) {

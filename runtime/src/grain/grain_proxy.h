@@ -10,7 +10,6 @@
 #include <string_view>
 #include <vector>
 
-#include <utility>
 #include "base/lazy.h"
 #include "grain/direct_route.h"
 #include "grain/services.h"
@@ -22,8 +21,7 @@ namespace quern::internal {
 
 class GrainProxyCell : public ProxyCell {
  public:
-  GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId id)
-      : GrainProxyCell(services, wire, std::move(id), GrainIdHash()(id)) {}
+  GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId id);
   TellResult Post(Envelope* envelope) override;
   bool TakesChains() const override { return direct_route_.open() && !HasLocalReads(); }
   void PostChain(MailboxNode* first, MailboxNode* last) override;
@@ -45,8 +43,6 @@ class GrainProxyCell : public ProxyCell {
   TellResult Deliver(RemoteMessage message);
 
  private:
-  GrainProxyCell(GrainServices& services, const WireTable* wire, GrainId&& id, size_t hash);
-
   // Returns true if LocalReads may keep replies of this grain, and so has to see each message.
   bool HasLocalReads() const { return wire()->has_reads || grains().MayBeReadKind(grain_.id.kind); }
   TellResult Route(RemoteMessage message) override;

@@ -37,7 +37,7 @@ struct GrainKey {
 
 // The part of a Ref that a router may use. Thread-safe.
 struct KnownGrain {
-  KnownGrain(GrainId&& grain, size_t its_hash) : id(std::move(grain)), hash(its_hash) {}
+  explicit KnownGrain(GrainId&& grain) : id(std::move(grain)), hash(GrainIdHash()(id)) {}
   GrainKey key() const { return {id, hash}; }
 
   const GrainId id;
