@@ -15,7 +15,7 @@
 #include "quern/cluster/control_plane_state_catalog.h"
 #include "quern/cluster/embedded_control_plane.h"
 #include "quern/runtime/sqlite_state_store.h"
-#include "quern/testing/state_store_conformance.h"
+#include "quern/testing/control_plane_calls.h"
 #include "thread_executor.h"
 
 namespace quern::cluster::internal::state_page_test {
