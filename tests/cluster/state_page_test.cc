@@ -33,7 +33,7 @@ Texts Fill(StateCatalog& catalog, const std::string& kind, int count) {
     const auto claimed = testing::AwaitResult<StatusOr<ClaimedState>>(
         [&](auto done) { catalog.store().Claim(id, Epoch{0, 1, 1, 1}, kPageTimeout, done); });
     const auto saved = testing::AwaitResult<StatusOr<StateClaim>>([&](auto done) {
-      catalog.store().Save(claimed.value().claim, {.data = std::to_string(i)}, kPageTimeout, done);
+      catalog.store().Save(claimed.value().claim, {std::to_string(i), 0, {}}, kPageTimeout, done);
     });
     EXPECT_TRUE(saved.ok()) << saved.status();
     texts.push_back(id.ToString() + "=" + std::to_string(i));
