@@ -1,6 +1,7 @@
 """Calls the API on real nodes of two datacenters."""
 
 import contextlib
+import os
 import shutil
 import signal
 import unittest
@@ -116,7 +117,8 @@ class GlobalControlPlaneTest(NodeTest):
         until(lambda: [(p["node"], p["severity"]) for p in n1.problems("not_ready")] == [("us/n2", "CRITICAL")], "the problem")
 
     def test_an_outage_leaves_nodes_ready_and_lost_writes_are_a_problem_until_the_recovery(self):
-        shared = self.broker("global")
+        # nats-server 2.9.10 sometimes crashes in jsMsgGetRequest while the node creates the lost streams again.
+        shared = self.broker("global", os.environ.get("CURRENT_NATS_SERVER"))
         [node] = self.cluster("n1", datacenter="us", global_control_plane=shared.url(), lease="6s")
 
         shared.stop()

@@ -114,9 +114,9 @@ class NodeTest(unittest.TestCase):
         self.addCleanup(node.kill)
         return node
 
-    def broker(self, name="nats"):
+    def broker(self, name="nats", program=None):
         (self.folder / name).mkdir()
-        broker = processes.Broker(processes.find_nats_server(), self.folder / name)
+        broker = processes.Broker(program or processes.find_nats_server(), self.folder / name)
         broker.start()
         self.addCleanup(broker.stop)
         return broker
