@@ -2,7 +2,9 @@
 // built for it, so that everything a Mutex guards would look like a race, and no order of locks
 // would be seen. The linker (--wrap, see tsan_absl.cmake) sends the program's own calls here, where
 // they are announced as abseil itself does it when it is built for the sanitizer. Waits until a
-// Time, and locks with a condition, are not used.
+// Time, and locks with a condition, are not used. The same is done for libstdc++'s waits on atomics.
+
+#include <atomic>
 
 #include <absl/synchronization/mutex.h>
 #include <absl/synchronization/notification.h>
@@ -165,3 +167,20 @@ bool WrapWaitForWithTimeout(const Notification* notification, absl::Duration tim
   if (notified) __tsan_acquire(const_cast<Notification*>(notification));
   return notified;
 }
+
+// std::latch::wait() and std::atomic::wait() may get the value that ends them from a load inside the library.
+#if _GLIBCXX_RELEASE >= 16
+using WaitResult = std::__detail::__wait_result_type;
+using WaitArguments = std::__detail::__wait_args_base;
+
+extern "C" {
+WaitResult RealAtomicWait(const void*, WaitArguments&) asm("__real_" QUERN_SYMBOL_ATOMIC_WAIT);
+WaitResult WrapAtomicWait(const void*, WaitArguments&) asm("__wrap_" QUERN_SYMBOL_ATOMIC_WAIT);
+}
+
+WaitResult WrapAtomicWait(const void* address, WaitArguments& arguments) {
+  const WaitResult result = RealAtomicWait(address, arguments);
+  __tsan_acquire(const_cast<void*>(address));
+  return result;
+}
+#endif

@@ -1,4 +1,4 @@
-# A distribution's abseil is not built for ThreadSanitizer, so the program's calls of its locks go through tsan_absl.cc.
+# A distribution's abseil and libstdc++ are not built for ThreadSanitizer, so the program's calls of their locks and waits go through tsan_absl.cc.
 include_guard(GLOBAL)
 
 add_library(quern_tsan_absl STATIC ${CMAKE_CURRENT_LIST_DIR}/tsan_absl.cc)
@@ -58,4 +58,5 @@ block()
   quern_wrap(NOTIFY _ZN${scope}12Notification6NotifyEv)
   quern_wrap(WAIT_FOR _ZNK${scope}12Notification19WaitForNotificationEv)
   quern_wrap(TIMED_WAIT_FOR _ZNK${scope}12Notification30WaitForNotificationWithTimeoutE${duration})
+  quern_wrap(ATOMIC_WAIT _ZNSt8__detail11__wait_implEPKvRNS_16__wait_args_baseE)
 endblock()

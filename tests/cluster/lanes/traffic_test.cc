@@ -151,7 +151,6 @@ TEST_P(LaneTrafficTest, AnAskThatCrossesAStopSaysWhetherItMayHaveRun) {
 
   peer(1).node.reset();
   asking.wait();
-  ASSERT_TRUE(asking.try_wait());  // ThreadSanitizer cannot see the load inside libstdc++'s wait()
   far().WaitUntilQuiet();
 
   for (const auto& [ask, status] : failures) {
