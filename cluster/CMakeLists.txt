@@ -176,6 +176,7 @@ quern_cc_library(
     src/batch/batch_sender.cc
     src/calls/call_sender.cc
     src/calls/caller_shards.cc
+    src/calls/first_asks.cc
     src/calls/grain_caller.cc
     src/calls/line_driver.cc
     src/calls/locate_request.cc

@@ -156,6 +156,26 @@ TEST_F(ParallelActivationTest, GrainsStartOnThreeMembersWhileAllExecutorsAreBusy
   EXPECT_EQ(asked, absl::OkStatus());
 }
 
+TEST_F(ParallelActivationTest, FirstAsksOfManyCallersShareEachStart) {
+  const std::array peers{&StartPeer(), &StartPeer(), &StartPeer()};
+  for (Peer* peer : peers) ASSERT_TRUE(peer->AwaitMembers(3));
+  std::vector<std::function<Status()>> awaits;
+
+  for (Peer* const peer : {peers[0], peers[1]}) {
+    awaits.push_back(Begin(*peer, [peer](int /*caller*/) {
+      Status all;
+      for (int key = 0; key < 200 && all.ok(); ++key) {
+        const auto grain = peer->system->Grain<BriefApi>(std::to_string(key));
+        all = grain.Ask(std::string("stay"), kPatience).status();
+      }
+      return all;
+    }));
+  }
+
+  for (const auto& await : awaits) EXPECT_EQ(await(), absl::OkStatus());
+  EXPECT_EQ(TheCensus().most_at_once(), 1);
+}
+
 TEST_F(ParallelActivationTest, GrainsThatEndAtOnceRunOnceAndGetTellsInOrderWhileMembersChange) {
   constexpr int kGrains = 24;
   Peer& first = StartPeer();

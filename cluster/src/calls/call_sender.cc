@@ -39,6 +39,12 @@ bool CanBeOvertaken(const RemoteMessage& message) {
   return !message.expects_reply() || quern::internal::AskerContinues(message);
 }
 
+// A reply that is signed by a grain comes from its handler. The message was run, whatever the reason in the status says.
+bool HasMoved(const remoting::UserReply& reply) {
+  return !reply.status.ok() && reply.from_peer && reply.sender.grain.kind.empty() &&
+         ReasonOf(reply.status) == Reason::kMoved;
+}
+
 void FailAsOvertaken(const GrainId& id, RemoteMessage& message) {
   std::move(message).Fail(WithReason(
       absl::AbortedError(
@@ -326,15 +332,11 @@ void CallSender::Complete(GrainCall& call, const remoting::UserReply& reply) con
   quern::internal::CompleteAsk(std::move(call.message), reply.body, reply.sender, ended_in_order);
 }
 
-// Runs on the executor, or on the thread that has read the reply.
 void CallSender::OnReply(const GrainCallPtr& call, const remoting::UserReply& reply) {
   if ((call->relay != nullptr || !reply.status.ok()) && relayed_->Intercepts(call, reply)) return;
   const Epoch asked = call->asked;
   if (reply.status.ok()) return Complete(*call, reply);
-  // A reply that is signed by a grain comes from its handler. The message was run, whatever the
-  // reason in the status says.
-  const bool was_run = !reply.sender.grain.kind.empty();
-  if (reply.from_peer && !was_run && ReasonOf(reply.status) == Reason::kMoved) {
+  if (HasMoved(reply)) {
     locations_.Erase(call->id, asked);
     call->stale = asked;
     return FollowMove(call);

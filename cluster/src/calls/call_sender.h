@@ -58,6 +58,9 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
                        const Location& location, IfFull if_full = IfFull::kFail);
   void AskThere(OutgoingMessage& out, GrainCallPtr call, const Location& location);
 
+  // Completes the ask, fails it, or has it sent again. Runs on the executor, or on the thread that has read the reply.
+  void OnReply(const GrainCallPtr& call, const remoting::UserReply& reply);
+
   // Sends copies of one ask to grains of one kind on one node, as one message.
   void AskTogether(remoting::PeerAddress peer, std::vector<GrainCallPtr> together);
 
@@ -102,7 +105,6 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
   void Claim(GrainCallPtr call, const Location& host, const std::string& token);
   bool IsFullHere(const GrainId& id) const;
   void Complete(GrainCall& call, const remoting::UserReply& reply) const;
-  void OnReply(const GrainCallPtr& call, const remoting::UserReply& reply);
   void FollowMove(const GrainCallPtr& call);
   void RetryLater(const GrainCallPtr& call, const Status& why);
 
@@ -118,6 +120,9 @@ class CallSender : public std::enable_shared_from_this<CallSender> {
 
 // Returns true if the sender may send more before the message is answered.
 bool CanBeOvertaken(const RemoteMessage& message);
+
+// Returns true if the host has refused the ask without running it, because the grain is not there.
+bool HasMoved(const remoting::UserReply& reply);
 
 // Fails a forwarded message that Locator::AdmitsForwarded() has refused.
 void FailAsOvertaken(const GrainId& id, RemoteMessage& message);

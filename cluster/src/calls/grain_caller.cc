@@ -34,21 +34,18 @@ class GrainCaller::Impl {
         searches_(std::make_shared<SearchGate>(executor, clock)),
         lines_(std::make_shared<LineDriver>(options, locator, network, local, executor, clock)) {}
 
-  // The executor takes the locks of the shards, too, so no codec runs under one. A message for a grain that was on
-  // another node is encoded before the look-up, whose memory loads meanwhile.
   TellResult Route(const GrainId& id, RemoteMessage message) {
     KnownGrain* const known = quern::internal::KnownGrainOf(message, id);
     const Target target{known != nullptr ? known->key() : GrainKey(id), known};
     locations_.Prefetch(target.key);
-    GrainCallPtr first;
-    std::optional<TellResult> told;
-    if (local_ != nullptr && !target.WasRemote())
-      told = SendOrQueue(target, message, nullptr, &first);
-    if (!told.has_value()) {
-      OutgoingMessage out(network_, message);
-      told = SendOrQueue(target, message, &out, &first);
+    Rest rest;
+    std::optional<TellResult> told = Offer(target, message, rest);
+    if (rest.first_ask == FirstAsk::kPossible) [[unlikely]] {
+      if (TryAsFirstAsk(target, message)) return TellResult::kAccepted;
+      rest.first_ask = FirstAsk::kImpossible;
+      told = Offer(target, message, rest);
     }
-    if (first != nullptr) lines_->ActivateOrLocate(first->id, first->given_up);
+    if (rest.first != nullptr) lines_->ActivateOrLocate(rest.first->id, rest.first->given_up);
     return told.value_or(TellResult::kUnreachable);
   }
 
@@ -126,10 +123,29 @@ class GrainCaller::Impl {
     KnownGrain* known;  // null unless the message comes straight from a Ref
   };
 
-  // Returns nothing, and leaves the message untouched, if that goes to another node and `out` is null.
-  // Sets `first` if the message begins a line, whose grain must then be located.
+  enum class FirstAsk : uint8_t { kUnknown, kPossible, kImpossible };
+
+  // The work that SendOrQueue() leaves to be done without the lock.
+  struct Rest {
+    GrainCallPtr first;  // begins a line, whose grain must be located
+    FirstAsk first_ask = FirstAsk::kUnknown;
+  };
+
+  // The executor takes the locks of the shards, too, so no codec runs under one. A message for a grain that was on
+  // another node is encoded before the look-up, whose memory loads meanwhile.
+  std::optional<TellResult> Offer(const Target& target, RemoteMessage& message, Rest& rest) {
+    if (local_ != nullptr && !target.WasRemote()) {
+      const std::optional<TellResult> told = SendOrQueue(target, message, nullptr, rest);
+      if (told.has_value() || rest.first_ask == FirstAsk::kPossible) return told;
+    }
+    OutgoingMessage out(network_, message);
+    return SendOrQueue(target, message, &out, rest);
+  }
+
+  // Returns nothing, and leaves the message untouched, if that goes to another node and `out` is null, or if it
+  // may be a first ask.
   std::optional<TellResult> SendOrQueue(const Target& target, RemoteMessage& message,
-                                        OutgoingMessage* out, GrainCallPtr* first) {
+                                        OutgoingMessage* out, Rest& rest) {
     const GrainId& id = *target.key.id;
     Shard& shard = shards_.Of(target.key);
     DeadLetterHold hold;
@@ -169,9 +185,16 @@ class GrainCaller::Impl {
         return told;
       }
       ended = location->epoch;
-    } else if (Status time = CheckTimeForSearch(id, message); !time.ok()) {
-      std::move(message).Fail(std::move(time));
-      return TellResult::kFull;
+    } else if (rest.first_ask == FirstAsk::kUnknown) {
+      if (Status time = CheckTimeForSearch(id, message); !time.ok()) {
+        std::move(message).Fail(std::move(time));
+        return TellResult::kFull;
+      }
+      if (!can_be_overtaken && MayBeFirstAsk(message)) {
+        if (out != nullptr) out->KeepIn(message);
+        rest.first_ask = FirstAsk::kPossible;
+        return std::nullopt;
+      }
     }
     if (!message.expects_reply() && sender_->IsElsewhere(id)) {
       if (out == nullptr) return std::nullopt;
@@ -185,8 +208,30 @@ class GrainCaller::Impl {
     call->known = call->rank.addressed = ended;
     call->encoded = out != nullptr;
     if (out != nullptr) out->KeepIn(call->message);
-    lines_->Wait(shard, std::move(call), first);
+    lines_->Wait(shard, std::move(call), &rest.first);
     return TellResult::kAccepted;
+  }
+
+  bool MayBeFirstAsk(const RemoteMessage& message) const {
+    return options_.placer != nullptr && options_.placer->knows_other_hosts() &&
+           !lines_->SkipsLine(message) && !lines_->IsCrowded();
+  }
+
+  // Takes the message if it can carry a step to the host. A plan needs a lock that comes before those of the shards.
+  bool TryAsFirstAsk(const Target& target, RemoteMessage& message) {
+    auto plan = options_.placer->PlanForAsk(*target.key.id, message.deadline());
+    if (!plan.has_value()) return false;
+    GrainCallPtr call;
+    {
+      Shard& shard = shards_.Of(target.key);
+      const ShortLock::Holder lock(shard.mutex);
+      // A route with tells needs a flush by the executor, which would have to take the grant back.
+      if (shard.stopped || locations_.LastRoute(target.key).has_value()) return false;
+      call = NewCall(shard, *target.key.id, std::move(message));
+    }
+    target.NotePlace(/*is_remote=*/true);
+    lines_->first_asks().Send(std::move(call), *std::move(plan), lines_);
+    return true;
   }
 
   // Returns UNAVAILABLE for an ask that this node is too busy to bring to its grain in time.

@@ -183,9 +183,9 @@ void LineDriver::ResolveAfter(Duration pause, const GrainId& id) {
 }
 
 void LineDriver::ActivateOrLocate(const GrainId& id, Time until) {
-  if (parked_.Room() <= 0) return ResolveAfter(Duration::zero(), id);
+  if (options_.placer == nullptr || IsCrowded()) return ResolveAfter(Duration::zero(), id);
   const Time deadline = SearchDeadline(until, clock_.Now());
-  if (locator_.TryActivateHere(id, deadline, OnLocated(id, until, /*is_attempt=*/true))) return;
+  if (options_.placer->TryPlace(id, deadline, OnLocated(id, until, /*is_attempt=*/true))) return;
   parked_.EndSearch();
   ResolveAfter(Duration::zero(), id);
 }

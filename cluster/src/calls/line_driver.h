@@ -11,6 +11,7 @@
 
 #include "calls/call_sender.h"
 #include "calls/caller_shards.h"
+#include "calls/first_asks.h"
 #include "calls/line_encoder.h"
 #include "calls/line_flushes.h"
 #include "calls/location_expiry.h"
@@ -31,6 +32,7 @@ class LineDriver : public std::enable_shared_from_this<LineDriver> {
 
   CallSender& sender() { return *sender_; }
   CallerShards& shards() { return shards_; }
+  const FirstAsks& first_asks() const { return first_asks_; }
 
   // These three act as those of GrainCaller.
   void Flush(const GrainId& id, const Epoch& addressed, Flushed done);
@@ -44,6 +46,8 @@ class LineDriver : public std::enable_shared_from_this<LineDriver> {
   void Wait(Shard& shard, GrainCallPtr call, GrainCallPtr* first = nullptr)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(shard.mutex);
   void ActivateOrLocate(const GrainId& id, Time until);
+  // Returns true if more searches run than the executor should have.
+  bool IsCrowded() const { return parked_.Room() <= 0; }
   // Returns true if Wait() sends the message past the line.
   bool SkipsLine(const RemoteMessage& message) const { return lock_routes_.Takes(message); }
 
@@ -103,6 +107,8 @@ class LineDriver : public std::enable_shared_from_this<LineDriver> {
        }}};
   CallerShards shards_{
       [this](const auto& work) { Later(options_.tell_patience, [work](LineDriver&) { work(); }); }};
+  const FirstAsks first_asks_{{network_, *sender_, shards_, expiry_, options_.placer,
+                               [this](const GrainCallPtr& call) { GetInLine(call); }}};
   ParkedLines parked_{
       {shards_, clock_, options_.tell_patience,
        [this](Duration pause, const auto& work) { Later(pause, [work](LineDriver&) { work(); }); },

@@ -71,8 +71,14 @@ std::optional<StepResult> LocalActivations::Begin(const GrainId& id, const Place
       return !only_new && Repeats(record, known) ? StepResult{known.epoch, true} : StepResult();
     }
     if (!shard.permit->IsOfThisView(step.epoch)) return StepResult();
-    if (shard.starting.size() >= kStartingPerShardMax || shard.FindStarting(key) != nullptr)
-      return StepResult();
+    if (Start* const start = shard.FindStarting(key)) {
+      const Record& known = start->placed->record;
+      if (only_new || !Repeats(record, known)) return StepResult();
+      if (part == Part::kOwner) return StepResult{known.epoch};
+      start->callers.push_back(std::move(done));
+      return std::nullopt;
+    }
+    if (shard.starting.size() >= kStartingPerShardMax) return StepResult();
     if (part != Part::kHost) {
       record.epoch.counter = NextCounter();
       ++placements_;
@@ -80,8 +86,8 @@ std::optional<StepResult> LocalActivations::Begin(const GrainId& id, const Place
       return StepResult();
     }
     ++CountOf(*part);
-    shard.starting.Add(key.table_id()) = {std::make_unique<Placed>(id, record),
-                                          part == Part::kOwner ? nullptr : std::move(done)};
+    Start& start = shard.starting.Add(key.table_id()) = {std::make_unique<Placed>(id, record)};
+    if (part != Part::kOwner) start.callers.push_back(std::move(done));
   }
   WatchStarts();
   if (part == Part::kOwner) return StepResult{record.epoch};
@@ -92,23 +98,26 @@ std::optional<StepResult> LocalActivations::Begin(const GrainId& id, const Place
   return std::nullopt;
 }
 
-std::optional<StepDone> LocalActivations::Settle(Shard& shard, const GrainKey& key,
-                                                 const Epoch& epoch) {
+std::optional<LocalActivations::Callers> LocalActivations::Settle(Shard& shard, const GrainKey& key,
+                                                                  const Epoch& epoch) {
   const absl::MutexLock lock(&shard.mutex);
   Start* const found = shard.FindStarting(key);
   if (found == nullptr || found->placed->record.epoch != epoch) return std::nullopt;
   std::unique_ptr<Placed>& active = shard.active.Add(key.table_id());
   active = std::move(found->placed);
   active->record.is_active = true;
-  StepDone caller = std::move(found->caller);
+  Callers callers = std::move(found->callers);
   shard.starting.Erase(found);
-  return caller;
+  return callers;
 }
 
 void LocalActivations::OnStarted(const GrainKey& key, const Epoch& epoch,
                                  const StatusOr<ActivationInfo>& info) {
   if (info.ok() && info->epoch == epoch) {
-    if (const auto caller = Settle(ShardOf(key.hash), key, epoch)) return (*caller)({epoch, true});
+    if (const auto callers = Settle(ShardOf(key.hash), key, epoch)) {
+      for (const StepDone& caller : *callers) caller({epoch, true});
+      return;
+    }
   }
   executor_->Post([self = shared_from_this(), id = *key.id, epoch, info] {
     if (self->roles_ == nullptr) return;
@@ -178,7 +187,7 @@ LocalActivations::Claim LocalActivations::Take(const GrainId& id) {
   if (const std::optional<Start> taken = Extract(shard, key)) {
     --CountOf(taken->placed->record.part);
     roles_->Adopt(id, taken->placed->record);
-    if (taken->caller) taken->caller({});
+    for (const StepDone& caller : taken->callers) caller({});
   }
   return claim;
 }

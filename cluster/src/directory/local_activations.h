@@ -29,6 +29,7 @@
 #include <vector>
 
 #include <absl/base/thread_annotations.h>
+#include <absl/container/inlined_vector.h>
 #include <absl/functional/function_ref.h>
 #include <absl/synchronization/mutex.h>
 
@@ -117,8 +118,8 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
   // Returns null while there is none. The grain only chooses the shard.
   std::shared_ptr<const LocalPermit> PermitFor(const GrainId& id);
 
-  // Takes the step, if the permit covers it and the roles know nothing about the grain. An active grain
-  // is found, unless `only_new`. `done` runs on any thread, perhaps within the call.
+  // Takes the step, if the permit covers it and the roles know nothing about the grain. Unless `only_new`, a
+  // repeated step gets the result of the first one. `done` runs on any thread, perhaps within the call.
   void TakeStep(const GrainId& id, const PlacementStep& step, bool only_new, StepDone done);
 
   // The epochs that this host refuses. Add one only while the grain is claimed, unless this member owns it.
@@ -163,9 +164,11 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
     Record record;
   };
 
+  using Callers = absl::InlinedVector<StepDone, 1>;
+
   struct Start {
     std::unique_ptr<Placed> placed;
-    StepDone caller{};
+    Callers callers{};
     mutable bool is_old = false;  // HandOverSlowOnes() has seen it
   };
 
@@ -189,11 +192,11 @@ class LocalActivations : public std::enable_shared_from_this<LocalActivations> {
 
   Shard& ShardOf(size_t hash) const;
   void Release(size_t hash);
-  // Returns the result of the step, or nothing if an activation has begun, which takes `done`.
+  // Returns the result of the step, or nothing if it waits for an activation, which takes `done`.
   std::optional<StepResult> Begin(const GrainId& id, const PlacementStep& step, bool only_new,
                                   StepDone& done);
-  // Moves a starting grain to the active ones. Returns its caller, or nothing if it does not start here.
-  static std::optional<StepDone> Settle(Shard& shard, const GrainKey& key, const Epoch& epoch);
+  // Moves a starting grain to the active ones. Returns its callers, or nothing if it does not start here.
+  static std::optional<Callers> Settle(Shard& shard, const GrainKey& key, const Epoch& epoch);
   std::atomic<size_t>& CountOf(Part part) { return counts_[static_cast<size_t>(part)]; }
   static std::optional<Start> Extract(Shard& shard, const GrainKey& key);
   void OnStarted(const GrainKey& key, const Epoch& epoch, const StatusOr<ActivationInfo>& info);

@@ -34,7 +34,9 @@ LocalPermit::LocalPermit(const DirectoryCore& core, std::vector<bool> partitions
     : view_(core.view),
       map_(core.map),
       self_(core.self_member()),
-      partitions_(std::move(partitions)) {
+      partitions_(std::move(partitions)),
+      answered_at_(view_->members.size()) {
+  for (std::atomic<Time>& time : answered_at_) time = Time::min();
   for (const Member& member : view_->members) {
     counts_loads_ |= std::ranges::count(member.placements, PlacementStrategy::kLeastLoaded,
                                         &KindPlacement::strategy) > 0;

@@ -1,9 +1,10 @@
 // A LocalPermit names the grains whose hosts follow from one view alone, and the steps that the workers of this
-// member may take for them. It does not change, so any thread may read it.
+// member may take for them. It also notes when each host has last taken a step. Thread-safe.
 
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_LOCAL_PERMIT_H_
 #define QUERN_CLUSTER_SRC_DIRECTORY_LOCAL_PERMIT_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -39,6 +40,10 @@ class LocalPermit {
            epoch.incarnation == view_->control_plane_incarnation;
   }
 
+  std::atomic<Time>& AnsweredAt(const Member* host) const {
+    return answered_at_[static_cast<size_t>(host - view_->members.data())];
+  }
+
   const Member* self() const { return self_; }
   const std::vector<bool>& partitions() const { return partitions_; }
 
@@ -51,6 +56,7 @@ class LocalPermit {
   std::map<std::string, std::vector<const Member*>, std::less<>> hosts_;
   // An owner that compares loads counts its grains by host, which LocalActivations does not.
   bool counts_loads_ = false;
+  mutable std::vector<std::atomic<Time>> answered_at_;  // by the order of the view
 };
 
 }  // namespace quern::cluster::internal

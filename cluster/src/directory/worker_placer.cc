@@ -11,56 +11,81 @@ namespace {
 constexpr Duration kStepsPatience = 3 * kLocalStartPatience;
 // A caller with less time than this is left to the executor from the beginning.
 constexpr Duration kLocalDeadlineMin = std::chrono::milliseconds(500);
+// Hosts of a lower protocol level would refuse an ask that carries a step.
+constexpr uint32_t kLevelOfCarriedSteps = 6;
 
 }  // namespace
 
 struct WorkerPlacer::Search {
   GrainId id;
-  std::shared_ptr<const LocalPermit> permit;  // owns the members of the plan
-  LocalPermit::Plan plan;
-  Time deadline;
+  Plan plan;
   GrainDirectory::LocateDone done;
 };
 
-bool WorkerPlacer::TryPlace(const GrainId& id, Time deadline, GrainDirectory::LocateDone done) {
+std::optional<WorkerPlacer::Plan> WorkerPlacer::PlanFor(const GrainId& id, Time deadline,
+                                                        Time now) const {
   std::shared_ptr<const LocalPermit> permit = parts_.local->PermitFor(id);
-  if (permit == nullptr) return false;
-  const Time now = parts_.clock.Now();
-  const std::optional<LocalPermit::Plan> plan = permit->PlanFor(id);
-  if (!plan.has_value() || deadline < TimeAfter(now, kLocalDeadlineMin)) return false;
+  if (permit == nullptr || !parts_.is_settled(id)) return std::nullopt;
+  const std::optional<LocalPermit::Plan> members = permit->PlanFor(id);
+  if (!members.has_value() || deadline < TimeAfter(now, kLocalDeadlineMin)) return std::nullopt;
   const std::optional<uint64_t> term = parts_.term(id);
-  if (!term.has_value()) return false;
+  if (!term.has_value()) return std::nullopt;
   const Epoch wanted = permit->EpochUnder(*term);
-  TakeStep(std::make_shared<Search>(
-               Search{id, std::move(permit), *plan, now + kStepsPatience, std::move(done)}),
-           plan->owner, wanted);
+  return Plan{std::move(permit), members->owner, members->host, wanted, now + kStepsPatience};
+}
+
+bool WorkerPlacer::TryPlace(const GrainId& id, Time deadline, GrainDirectory::LocateDone done) {
+  std::optional<Plan> plan = PlanFor(id, deadline, parts_.clock.Now());
+  if (!plan.has_value()) return false;
+  const auto search = std::make_shared<Search>(id, *std::move(plan), std::move(done));
+  TakeStep(search, search->plan.owner, search->plan.wanted);
   return true;
+}
+
+std::optional<WorkerPlacer::Plan> WorkerPlacer::PlanForAsk(const GrainId& id, Time deadline) {
+  const Time now = parts_.clock.Now();
+  std::optional<Plan> plan = PlanFor(id, deadline, now);
+  if (!plan.has_value() || plan->host->protocol_max < kLevelOfCarriedSteps) return std::nullopt;
+  const Time answered = plan->permit->AnsweredAt(plan->host).load(std::memory_order_relaxed);
+  if (now >= answered + kLocalStartPatience) return std::nullopt;
+  return plan;
+}
+
+void WorkerPlacer::OnStarted(const GrainId& id, const Plan& plan, const Epoch& epoch) {
+  if (plan.host != plan.permit->self()) {
+    plan.permit->AnsweredAt(plan.host).store(parts_.clock.Now(), std::memory_order_relaxed);
+    if (!knows_other_hosts()) knows_other_hosts_.store(true, std::memory_order_relaxed);
+  }
+  if (plan.host != plan.owner) Ask(id, plan, plan.owner, epoch, [](const StepResult&) {});
 }
 
 void WorkerPlacer::TakeStep(const std::shared_ptr<Search>& search, const Member* at,
                             const Epoch& epoch) {
-  Ask(*search, at, epoch, [weak = weak_from_this(), search, at](const StepResult& result) {
+  auto next = [weak = weak_from_this(), search, at](const StepResult& result) {
     const auto self = weak.lock();
     if (self == nullptr) return;
-    const auto [owner, host] = search->plan;
-    if (result.epoch.counter == 0 || (at == host && !result.is_active))
+    const Plan& plan = search->plan;
+    if (result.epoch.counter == 0 || (at == plan.host && !result.is_active))
       return search->done(absl::CancelledError());
-    if (!result.is_active) return self->TakeStep(search, host, result.epoch);
-    if (at != owner) self->Ask(*search, owner, result.epoch, [](const StepResult&) {});
-    search->done(Location{
-        .peer = host->peer(), .epoch = result.epoch, .is_local = host == search->permit->self()});
-  });
+    if (!result.is_active) return self->TakeStep(search, plan.host, result.epoch);
+    if (at == plan.host) self->OnStarted(search->id, plan, result.epoch);
+    search->done(Location{.peer = plan.host->peer(),
+                          .epoch = result.epoch,
+                          .is_local = plan.host == plan.permit->self()});
+  };
+  Ask(search->id, search->plan, at, epoch, std::move(next));
 }
 
-void WorkerPlacer::Ask(const Search& search, const Member* at, const Epoch& epoch, StepDone done) {
-  const PlacementStep step{.host = search.plan.host->process_id, .epoch = epoch};
-  if (at == search.permit->self()) {
+void WorkerPlacer::Ask(const GrainId& id, const Plan& plan, const Member* at, const Epoch& epoch,
+                       StepDone done) {
+  const PlacementStep step{.host = plan.host->process_id, .epoch = epoch};
+  if (at == plan.permit->self()) {
     // An activation here that its own node cannot find has probably ended, and its report is on the executor.
-    const bool only_new = at == search.plan.host;
-    return parts_.local->TakeStep(search.id, step, only_new, std::move(done));
+    const bool only_new = at == plan.host;
+    return parts_.local->TakeStep(id, step, only_new, std::move(done));
   }
   const absl::ReaderMutexLock lock(&closing_);
-  if (!is_closed_) parts_.ask(at->peer(), search.id, step, search.deadline, std::move(done));
+  if (!is_closed_) parts_.ask(at->peer(), id, step, plan.deadline, std::move(done));
 }
 
 void WorkerPlacer::Close() {

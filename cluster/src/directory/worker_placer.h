@@ -5,6 +5,8 @@
 //
 //   if (!placer.TryPlace(id, deadline, done)) PostToExecutor(..directory.Locate(id, ..));
 //
+// A caller whose ask carries the step to the host takes the others itself: PlanForAsk(), AskOwner(), OnStarted().
+//
 // Thread-safe.
 
 #ifndef QUERN_CLUSTER_SRC_DIRECTORY_WORKER_PLACER_H_
@@ -33,12 +35,36 @@ class WorkerPlacer : public std::enable_shared_from_this<WorkerPlacer> {
     std::function<void(const remoting::PeerAddress&, const GrainId&, const PlacementStep&,
                        Time deadline, StepDone)>
         ask;
+    // Acts as HomeFence::IsSettled().
+    std::function<bool(const GrainId&)> is_settled = [](const GrainId&) { return true; };
+  };
+
+  // The members that place one grain.
+  struct Plan {
+    std::shared_ptr<const LocalPermit> permit;  // owns the members
+    const Member* owner = nullptr;
+    const Member* host = nullptr;
+    Epoch wanted;   // without a counter
+    Time deadline;  // of all steps
   };
 
   explicit WorkerPlacer(Parts parts) : parts_(std::move(parts)) {}
 
-  // Acts as Locator::TryActivateHere().
+  // Finds or places a grain, if that needs no executor. Otherwise returns false. `done` gets a location or
+  // CANCELLED, on any thread, even within the call.
   bool TryPlace(const GrainId& id, Time deadline, GrainDirectory::LocateDone done);
+
+  // Returns a plan if the host is another member that has just answered. A step can be given up, but the outcome of an
+  // ask to a silent host would stay unknown.
+  std::optional<Plan> PlanForAsk(const GrainId& id, Time deadline);
+  // Returns false while PlanForAsk() cannot succeed for any grain.
+  bool knows_other_hosts() const { return knows_other_hosts_.load(std::memory_order_relaxed); }
+  // Takes the first step, which is that of the host as well if it is the owner.
+  void AskOwner(const GrainId& id, const Plan& plan, StepDone done) {
+    Ask(id, plan, plan.owner, plan.wanted, std::move(done));
+  }
+  // Takes the last step, after the host has answered with that activation.
+  void OnStarted(const GrainId& id, const Plan& plan, const Epoch& epoch);
 
   // Takes a step for another member. All are refused before Open().
   void OnStep(const GrainId& id, const PlacementStep& step, StepDone done);
@@ -52,13 +78,16 @@ class WorkerPlacer : public std::enable_shared_from_this<WorkerPlacer> {
  private:
   struct Search;
 
+  std::optional<Plan> PlanFor(const GrainId& id, Time deadline, Time now) const;
   void TakeStep(const std::shared_ptr<Search>& search, const Member* at, const Epoch& epoch);
-  void Ask(const Search& search, const Member* at, const Epoch& epoch, StepDone done);
+  void Ask(const GrainId& id, const Plan& plan, const Member* at, const Epoch& epoch,
+           StepDone done);
 
   const Parts parts_;
   absl::Mutex closing_;
   bool is_closed_ ABSL_GUARDED_BY(closing_) = false;
   std::atomic<bool> is_open_{false};
+  std::atomic<bool> knows_other_hosts_{false};
 };
 
 }  // namespace quern::cluster::internal

@@ -4,14 +4,13 @@
 #include <optional>
 #include <utility>
 
-#include <absl/strings/cord.h>
-
 #include "batch/batch_protocol.h"
 #include "batch/batch_receiver.h"
 #include "calls/asker_marks.h"
 #include "calls/call_sender.h"
 #include "calls/reply_tickets.h"
 #include "calls/route_flush.h"
+#include "inbound/way_back.h"
 #include "quern/cluster/actor_address.h"
 #include "quern/cluster/network_host.h"
 #include "quern/cluster/node_extension.h"
@@ -23,107 +22,8 @@
 namespace quern::cluster {
 namespace {
 
-// Marks errors that this file itself returns. The payload never leaves the process, so no handler
-// can produce it.
-constexpr char kNotRun[] = "quern.not_run";
-
 constexpr Duration kFlushAfterLeaveWithin = std::chrono::milliseconds(200);
 constexpr Duration kNoticeEvery = std::chrono::seconds(1);
-
-Status NotHere(const GrainId& id, const Epoch& last) {
-  Status status =
-      WithReason(absl::AbortedError("grain " + id.ToString() +
-                                    " is not here; its last epoch here was " + last.ToString()),
-                 Reason::kMoved);
-  status.SetPayload(kNotRun, absl::Cord("1"));
-  return status;
-}
-
-// A caller repeats messages that were not run. A handler may fail with the same reason, so replies that
-// come from a grain are signed with its identity.
-[[gnu::noinline]] void SignError(EncodedReply& answer, const GrainId& asked) {
-  if (answer.status.GetPayload(kNotRun).has_value()) {
-    answer.sender = {};
-  } else if (answer.sender.grain.kind.empty()) {
-    answer.sender.grain = asked;  // answered by another thread, or forwarded from here
-  }
-}
-
-ArrivedMessage Arrived(const remoting::UserMessage& wire, std::string_view kind) {
-  return {.kind = kind,
-          .type_name = wire.type_name,
-          .body = wire.body,
-          .deadline = wire.deadline,
-          .sender = wire.sender,
-          .call_chain = wire.call_chain,
-          .headers = wire.headers,
-          .asker = wire.asker,
-          .layouts = wire.peer_layouts};
-}
-
-// The way back for the answer to one ask.
-struct WayBack {
-  WayBack(remoting::Replier&& replier_in, const GrainId& grain) : replier(std::move(replier_in)) {
-    if (!grain.kind.empty()) asked = grain;
-  }
-  static void* operator new(size_t bytes) { return quern::internal::AllocateSmall(bytes); }
-  static void operator delete(void* memory) { quern::internal::FreeSmall(memory, sizeof(WayBack)); }
-
-  [[gnu::flatten]] void Send(EncodedReply& answer) {
-    using quern::internal::Overwrite;
-    if (!answer.status.ok()) SignError(answer, asked);
-    const quern::internal::Scratch<remoting::UserReply> reply;
-    reply->status = answer.status;
-    Overwrite(answer.sender.grain.kind, &reply->sender.grain.kind);
-    Overwrite(answer.sender.grain.key, &reply->sender.grain.key);
-    reply->sender.epoch = answer.sender.epoch;
-    reply->sender.actor_id = answer.sender.actor_id;
-    if (answer.body.size() > kCopiedReplyBytes) return SendLent(*reply, answer.body);
-    Overwrite(answer.body, &reply->body);
-    std::move(replier).Send(*reply);
-  }
-
-  [[gnu::noinline]] void SendLent(remoting::UserReply& reply, std::string& body) {
-    reply.body.swap(body);
-    std::move(replier).Send(reply);
-    reply.body.swap(body);  // the memory serves the next answer
-  }
-
-  static constexpr size_t kCopiedReplyBytes = 64;
-
-  remoting::Replier replier;
-  GrainId asked;
-};
-
-// Adds the name of this node, which the caller does not know.
-[[gnu::noinline]] Status Named(const std::string& node, const Status& status) {
-  return quern::internal::Reworded(status, node + ": " + std::string(status.message()));
-}
-
-// Returns nothing if the message was refused, in the name of `node`.
-std::optional<RemoteMessage> DecodeAnswerable(NetworkInbox& inbox,
-                                              const remoting::UserMessage& wire, Credit&& credit,
-                                              remoting::Replier&& replier, bool continues,
-                                              const std::string& node) {
-  ArrivedMessage arrived = Arrived(
-      wire, wire.grain.kind.empty() ? SplitActorPath(wire.actor_path).kind : wire.grain.kind);
-  arrived.credit = std::move(credit);
-  WayBack* back = nullptr;
-  if (replier) {
-    auto owned = std::make_unique<WayBack>(std::move(replier), wire.grain);
-    back = owned.get();
-    arrived.on_reply = [owned = std::move(owned)](EncodedReply& answer) { owned->Send(answer); };
-  }
-  StatusOr<RemoteMessage> message = inbox.Decode(arrived);
-  if (message.ok()) {
-    if (continues) quern::internal::SetAskerContinues(*message);
-    return *std::move(message);
-  }
-  if (back == nullptr) return std::nullopt;
-  remoting::UserReply refusal{.status = Named(node, message.status())};
-  std::move(back->replier).Send(refusal);
-  return std::nullopt;
-}
 
 // A forwarded tell may lose its epoch, and the node that forwards it may never have heard from the sender's
 // successor. So a tell from a former holder of a home is refused by its term alone.
@@ -148,6 +48,24 @@ remoting::UserMessage AddressOf(const remoting::UserMessage& wire) {
           .sender = {.grain = {}, .epoch = wire.sender.epoch},
           .target_epoch = wire.target_epoch};
 }
+
+// An ask that waits for the step which it carries.
+struct HeldAsk {
+  void Deliver(const internal::StepResult& step) {
+    if (step.is_active) {
+      back->started = step.epoch;
+      using enum GrainDelivery::Outcome;
+      const GrainDelivery delivery = port.DeliverToGrain(id, step.epoch, message);
+      if (delivery.outcome == kAccepted || delivery.outcome == kRefused) return;
+    }
+    std::move(message).Fail(NotHere(id, step.epoch));
+  }
+
+  NetworkPort& port;
+  GrainId id;
+  RemoteMessage message;
+  WayBack* back;  // owned by the message
+};
 
 }  // namespace
 
@@ -227,6 +145,28 @@ void InboundMessages::ReceiveOnLane(size_t reader, const remoting::NodeIdentity&
   if (auto message = Decode(*own.inbox, wire, std::move(credit), std::move(replier), &crossed)) {
     DeliverOnLane(own, from, wire, *std::move(message), crossed);
   }
+}
+
+// An activation that reports its start is alive, so this node is not drained then.
+void InboundMessages::ReceiveFirstAsk(std::optional<size_t> reader, internal::WorkerPlacer& placer,
+                                      remoting::UserMessage& wire, Credit&& credit,
+                                      remoting::Replier&& replier) {
+  Reader* const own = reader.has_value() ? &readers_[*reader] : nullptr;
+  wire.call_chain.pop_back();
+  UnmarkAskers(wire.call_chain, context_.process_id);
+  WayBack* back = nullptr;
+  std::optional<RemoteMessage> ask =
+      DecodeAnswerable(own != nullptr ? *own->inbox : *inbox_, wire, std::move(credit),
+                       std::move(replier), /*continues=*/false, context_.options.node_id, &back);
+  if (!ask.has_value()) return;
+  const auto held =
+      quern::internal::SharedInBlock<HeldAsk>(context_.port, wire.grain, *std::move(ask), back);
+  std::optional<ShortLock::Holder> lock;
+  if (own != nullptr) lock.emplace(own->delivering);
+  const bool may_overtake = own != nullptr && own->posted.load(std::memory_order_acquire) != 0;
+  if (drained_ || may_overtake) return held->Deliver({});
+  placer.OnStep(wire.grain, {.host = context_.process_id, .epoch = wire.target_epoch},
+                [held](const internal::StepResult& step) { held->Deliver(step); });
 }
 
 // Only this thread raises `posted`, so the first tell's way to an actor is that of all.

@@ -47,6 +47,11 @@ class InboundMessages {
   void Receive(const remoting::NodeIdentity& from, remoting::UserMessage& wire, Credit credit,
                remoting::Replier replier);
 
+  // Delivers an ask that carries a step (calls/first_asks.h) once its grain has started. With a `reader` it runs on
+  // the thread of that reader.
+  void ReceiveFirstAsk(std::optional<size_t> reader, internal::WorkerPlacer& placer,
+                       remoting::UserMessage& wire, Credit&& credit, remoting::Replier&& replier);
+
   // Has the workers run the lanes of the network, unless this node is simulated. `handler` passes its
   // calls on to the next four methods. Fails as RunLanesOnWorkers().
   Status StartLanes(int workers, remoting::LaneHandler* handler);

@@ -34,7 +34,8 @@ void AskForStep(remoting::Network* network, const remoting::PeerAddress& member,
 
 }  // namespace
 
-std::shared_ptr<internal::WorkerPlacer> NewWorkerPlacer(const NodeContext& context) {
+std::shared_ptr<internal::WorkerPlacer> NewWorkerPlacer(const NodeContext& context,
+                                                        const HomeFence& fence) {
   Clock& clock = *context.options.clock;
   return std::make_shared<internal::WorkerPlacer>(internal::WorkerPlacer::Parts{
       .local = std::make_shared<internal::LocalActivations>(
@@ -44,7 +45,8 @@ std::shared_ptr<internal::WorkerPlacer> NewWorkerPlacer(const NodeContext& conte
           [&extension = context.options.extension](const GrainId& id) {
             return extension == nullptr ? std::optional<uint64_t>(0) : extension->KnownTerm(id);
           },
-      .ask = std::bind_front(&AskForStep, context.network.get())});
+      .ask = std::bind_front(&AskForStep, context.network.get()),
+      .is_settled = std::bind_front(&HomeFence::IsSettled, &fence)});
 }
 
 void AnswerPlacementStep(internal::WorkerPlacer& placer, const remoting::UserMessage& ask,

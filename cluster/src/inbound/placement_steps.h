@@ -7,7 +7,9 @@
 #include <memory>
 #include <string_view>
 
+#include "calls/first_asks.h"
 #include "directory/worker_placer.h"
+#include "inbound/home_fence.h"
 #include "member/node_context.h"
 
 namespace quern::cluster {
@@ -15,7 +17,13 @@ namespace quern::cluster {
 inline constexpr std::string_view kPlacementStepType = "quern.cluster.Place";
 
 // Close the result before the network of the node is destroyed.
-std::shared_ptr<internal::WorkerPlacer> NewWorkerPlacer(const NodeContext& context);
+std::shared_ptr<internal::WorkerPlacer> NewWorkerPlacer(const NodeContext& context,
+                                                        const HomeFence& fence);
+
+inline bool CarriesStep(const remoting::UserMessage& ask) {
+  return !ask.call_chain.empty() && ask.call_chain.back() == kCarriesStep &&
+         !ask.grain.kind.empty();
+}
 
 // Takes the step that a member asks for, and answers it. Thread-safe.
 void AnswerPlacementStep(internal::WorkerPlacer& placer, const remoting::UserMessage& ask,

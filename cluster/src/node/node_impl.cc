@@ -137,11 +137,12 @@ Status NodeImpl::ConnectNetwork(std::unique_ptr<remoting::Network> network) {
   context_.network = std::move(network);
   const std::string& address = context_.network->identity().advertised_address;
   context_.port.SetProcessAddress(ActorAddress{{address, context_.process_id}, ""}.ToString());
-  placer_ = NewWorkerPlacer(context_);
+  placer_ = NewWorkerPlacer(context_, home_fence_);
   caller_ = std::make_unique<GrainCaller>(
       GrainCaller::Options{.locations_max = internal::LocationsMaxOf(system_),
                            .sender_flush = options_.lease.length,
-                           .inspect = &inspect_},
+                           .inspect = &inspect_,
+                           .placer = placer_.get()},
       locator(), *context_.network, &context_.port, executor(), *options_.clock);
   receiver_ = std::make_unique<InboundMessages>(context_, *caller_, locator(), &home_fence_);
   actors_ = std::make_unique<RemoteActors>(context_);
@@ -455,7 +456,7 @@ void NodeImpl::ReportEnd(const GrainId& id, const Epoch& epoch) {
 void NodeImpl::OnBorrowedMessage(const remoting::NodeIdentity& from, remoting::UserMessage& message,
                                  Credit credit, remoting::Replier replier) {
   if (!client_rules_.Admit(from, message, replier, *options_.logger)) return;
-  if (TakeStep(from, message, replier)) return;
+  if (TakeStep(std::nullopt, from, message, credit, replier)) return;
   receiver_->Receive(from, message, std::move(credit), std::move(replier));
 }
 
@@ -463,7 +464,7 @@ void NodeImpl::OnLaneMessage(size_t reader, const remoting::NodeIdentity& from,
                              remoting::UserMessage& message, Credit credit,
                              remoting::Replier replier) {
   if (!client_rules_.Admit(from, message, replier, *options_.logger)) return;
-  if (TakeStep(from, message, replier)) return;
+  if (TakeStep(reader, from, message, credit, replier)) return;
   receiver_->ReceiveOnLane(reader, from, message, std::move(credit), std::move(replier));
 }
 

@@ -70,10 +70,6 @@ class NodeImpl : public Node,
 
  private:
   // Locator; thread-safe
-  bool TryActivateHere(const GrainId& id, Time deadline,
-                       GrainDirectory::LocateDone&& done) override {
-    return home_fence_.IsSettled(id) && placer_->TryPlace(id, deadline, std::move(done));
-  }
   bool AdmitsForwarded(uint64_t term) override { return home_fence_.Admits(term); }
 
   // ---- Everything below: executor only
@@ -180,11 +176,17 @@ class NodeImpl : public Node,
   bool IsMember(const remoting::NodeIdentity& peer) const {
     return peer.role == remoting::NodeRole::kNode && peer.datacenter == options_.datacenter;
   }
-  // Returns true if the message is a step of a placement, and takes `replier`. Thread-safe.
-  bool TakeStep(const remoting::NodeIdentity& from, const remoting::UserMessage& message,
-                remoting::Replier& replier) {
-    if (message.type_name != kPlacementStepType || !replier || !IsMember(from)) return false;
-    AnswerPlacementStep(*placer_, message, std::move(replier));
+  // Returns true, and takes the message, if it is or carries a step of a placement. Thread-safe.
+  bool TakeStep(std::optional<size_t> reader, const remoting::NodeIdentity& from,
+                remoting::UserMessage& message, Credit& credit, remoting::Replier& replier) {
+    if (!replier) return false;
+    const bool is_step = message.type_name == kPlacementStepType;
+    if ((!is_step && !CarriesStep(message)) || !IsMember(from)) return false;
+    if (is_step) {
+      AnswerPlacementStep(*placer_, message, std::move(replier));
+    } else {
+      receiver_->ReceiveFirstAsk(reader, *placer_, message, std::move(credit), std::move(replier));
+    }
     return true;
   }
   void OnRouterSet() {

@@ -25,8 +25,8 @@ quern_cc_test(
   NAME quern_test_cluster_test
   SRCS coordination/election_test.cc coordination/global_lock_test.cc coordination/lock_faults_test.cc coordination/lock_rules_test.cc
        coordination/lock_storm_test.cc coordination/locks_test.cc testing/activation_end_test.cc testing/assembly_test.cc
-       testing/changed_message_test.cc testing/home_move_test.cc testing/named_storm_test.cc testing/node_storm_test.cc
-       testing/outage_test.cc testing/router_test.cc testing/stateless_test.cc testing/test_cluster_test.cc
+       testing/changed_message_test.cc testing/first_ask_test.cc testing/home_move_test.cc testing/named_storm_test.cc
+       testing/node_storm_test.cc testing/outage_test.cc testing/router_test.cc testing/stateless_test.cc testing/test_cluster_test.cc
   DEPS quern::node_testing quern::cluster_proto quern::lock_proto absl::strings)
 quern_test_unit(quern_test_cluster_test work testing/accepted_work_test.cc testing/endless_tells_test.cc testing/failing_consumer_test.cc
                 testing/failure_rule_test.cc testing/last_handlers_test.cc testing/moved_work_test.cc testing/moving_topics_test.cc

@@ -40,6 +40,9 @@
 #include "quern/runtime/network_port.h"
 
 namespace quern::cluster {
+namespace internal {
+class WorkerPlacer;
+}
 
 // Finds grains: the directory of this cluster, or a gateway of another datacenter.
 class Locator {
@@ -75,14 +78,6 @@ class Locator {
   // Returns false if a forwarded tell that was accepted in this term of its grain's home must not reach a later term,
   // because later tells of its sender may have arrived there. Thread-safe.
   virtual bool AdmitsForwarded(uint64_t /*term*/) { return true; }
-
-  // Finds or places a grain on this thread, if that needs no executor. Otherwise returns false, and Locate() is
-  // called. `done` is as there, but may get a location on any thread, even within the call. So it may get
-  // CANCELLED, after which Locate() is called, too. Thread-safe.
-  virtual bool TryActivateHere(const GrainId& /*id*/, Time /*deadline*/,
-                               std::function<void(StatusOr<Location>)>&& /*done*/) {
-    return false;
-  }
 };
 
 class GrainCaller {
@@ -100,6 +95,8 @@ class GrainCaller {
     Duration sender_flush = kSenderFlushTimeout;  // a node passes its lease
     // As for RouteIfActive(). It ends that wait early if the activation of a receiver stands still.
     const Inspect* inspect = nullptr;
+    // Is tried before the Locator. Only a member has one, which must outlive this object.
+    internal::WorkerPlacer* placer = nullptr;
   };
 
   // `local` delivers to the grains of this process; nullptr for a program that hosts none. All
