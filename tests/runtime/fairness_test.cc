@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -90,6 +91,57 @@ TEST(FairnessTest, AMessageWaitsForAFewWholeTurnsOfActorsWithFullMailboxes) {
   for (int seed = 1; seed <= Rounds(20, 2); ++seed) {
     EXPECT_LE(LongestWait(seed, /*balls=*/200, /*probes=*/20), kMessages) << "seed " << seed;
   }
+}
+
+struct Backlog {
+  int64_t now = 0;
+  int64_t most = 0;
+};
+struct Round {
+  int left = 0;
+};
+struct SinkApi : Protocol<void(Ball)> {};
+struct Sink : Actor<SinkApi> {
+  explicit Sink(Backlog* backlog) : backlog_(backlog) {}
+  void On(const Ball&) { --backlog_->now; }
+  Backlog* backlog_;
+};
+
+// Tells each sink one ball per round.
+struct ThrowerApi : Protocol<void(Round)> {};
+struct Thrower : Actor<ThrowerApi> {
+  Thrower(const std::vector<Ref<SinkApi>>* sinks, Backlog* backlog)
+      : sinks_(sinks), backlog_(backlog) {}
+  void On(const Round& round) {
+    for (const Ref<SinkApi>& sink : *sinks_) sink.Tell(Ball{});
+    backlog_->most = std::max(backlog_->most, backlog_->now += std::ssize(*sinks_));
+    if (round.left > 0) Self().Tell(Round{round.left - 1});
+  }
+  const std::vector<Ref<SinkApi>>* sinks_;
+  Backlog* backlog_;
+};
+
+TEST(FairnessTest, AFewSendersDoNotOutrunManyReceivers) {
+  constexpr int kSinks = 300;
+  constexpr int kThrowers = 3;
+  Backlog backlog;
+  std::vector<Ref<SinkApi>> sinks;
+  SystemOptions options;
+  options.workers = 1;
+  options.turn_time = std::chrono::hours(1);
+  System system(options);
+  sinks.reserve(kSinks);
+  for (int i = 0; i < kSinks; ++i)
+    sinks.push_back(system.Spawn<Sink>("sink-" + std::to_string(i), &backlog).value());
+
+  for (int i = 0; i < kThrowers; ++i)
+    system.Spawn<Thrower>("thrower-" + std::to_string(i), &sinks, &backlog)
+        .value()
+        .Tell(Round{500});
+  system.WaitUntilQuiet();
+
+  EXPECT_EQ(backlog.now, 0);
+  EXPECT_LE(backlog.most, 2 * kSinks * kTurnMessagesMax);
 }
 
 }  // namespace

@@ -152,6 +152,11 @@ bool MailboxCell::BudgetUsed(Turn& turn, int handled, Time* started, int* clock_
   if (TurnSample* sample = turn.worker->runners().running()->sample; sample != nullptr)
     sample->Handled(now);
   if (turn.worker->runners().crowded()) return true;
+  // Each receiver handles only a turn's messages per round of the queue. A sender with many tells per
+  // message would outrun them, and their mailboxes would leave the cache and grow without end.
+  constexpr uint32_t kScatteredMax = 1024;
+  if (turn.worker->tells().scattered() >= kScatteredMax && turn.worker->queue().is_long())
+    return true;
   const SystemOptions& options = environment().options();
   const bool quick = now - before < kQuickMessages && options.turn_messages >= kClockSeldomEvery;
   if (quick && *clock_mask != 0) *clock_mask = kClockSeldomEvery - 1;  // 0: every message is timed

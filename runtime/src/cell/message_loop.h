@@ -64,7 +64,7 @@ QUERN_ALWAYS_INLINE void MailboxCell::TurnOf(Kind& self, Worker& worker) {
     end = MessageLoop(self, turn, worker.clock_mask());
   }
   worker.SetTurn(nullptr);
-  worker.tells().Flush();  // told by constructors and destructors
+  worker.tells().EndTurn();  // constructors and destructors may have told
   // In every other case another worker may run the cell by now, or may have freed it.
   if (end == TurnEnd::kBudgetUsed) worker.queue().PushBack(this);
 }

@@ -96,6 +96,9 @@ class RunQueue {
   size_t waiting() const { return waiting_.load(std::memory_order_relaxed); }
   size_t size() const { return waiting() + (Slot() == nullptr ? 0 : 1); }
 
+  // Returns true if its cells leave the cache while they wait. Owner only.
+  bool is_long() const { return waiting() + behind_ >= kColdFrom; }
+
   // Adds a cell that the running actor made ready. It runs next; the cell that was in the slot
   // moves to the back.
   void PushNext(Runnable* cell) {

@@ -45,6 +45,7 @@ class TellBatcher {
       Flush();
       to_ = to;
       told_ = 0;
+      ++scattered_;
     }
     if (told_ == kToldAtOnce) return TellAgain(to, envelope);
     ++told_;
@@ -82,6 +83,13 @@ class TellBatcher {
     }
   }
 
+  // Returns how many tells of the running turn had another receiver than the one before. Owner only.
+  uint32_t scattered() const { return scattered_; }
+  void EndTurn() {
+    scattered_ = 0;
+    Flush();
+  }
+
   // Posts the held messages, on another worker's thread. Returns true if there were any.
   bool PushForOwner();
 
@@ -97,6 +105,7 @@ class TellBatcher {
   const void* to_ = nullptr;  // the last target; only compared, never dereferenced
   int told_ = 0;
   int held_ = 0;
+  uint32_t scattered_ = 0;
   BiasedLock lock_;                     // guards the members below; biased to the owner
   std::atomic<Cell*> target_{nullptr};  // counted; null: no message is held
   MailboxNode* first_ = nullptr;
