@@ -76,12 +76,13 @@ void FirstAsks::OnReply(const Attempt& attempt, const remoting::UserReply& reply
     const Location host{.peer = attempt.plan.host->peer(), .epoch = reply.sender.epoch};
     call.asked = host.epoch;
     call.asked_at = host.peer.process_id;
-    parts_.placer->OnStarted(call.id, attempt.plan, host.epoch);
-    CallerShards::Shard& shard = parts_.shards.Of(attempt.key);
-    const ShortLock::Holder lock(shard.mutex);
-    // A line or an entry may know of tells, which this location would hide.
-    if (!shard.waiting.contains(call.id) && !parts_.sender.locations().LastRoute(attempt.key))
-      Remember(attempt.key, host);
+    if (parts_.placer->OnStarted(call.id, attempt.plan, host.epoch)) {
+      CallerShards::Shard& shard = parts_.shards.Of(attempt.key);
+      const ShortLock::Holder lock(shard.mutex);
+      // A line or an entry may know of tells, which this location would hide.
+      if (!shard.waiting.contains(call.id) && !parts_.sender.locations().LastRoute(attempt.key))
+        Remember(attempt.key, host);
+    }
   }
   parts_.sender.OnReply(attempt.call, reply);
 }

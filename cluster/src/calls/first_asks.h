@@ -1,5 +1,5 @@
 // FirstAsks sends an ask together with the host's step of its grain's placement (docs/internals/cluster.md). That
-// saves a round trip and a WaitingLine. It is only for asks whose asker waits, because nothing can overtake those.
+// saves a round trip and a WaitingLine. Later messages could overtake it, so its asker must stand still.
 //
 // The host holds the ask until the grain has started. If the step fails, it answers with the reason `moved`; the ask has
 // not run, and gets in line. No timeout does that, so the ask is never delivered twice.

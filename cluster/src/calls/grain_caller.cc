@@ -190,7 +190,7 @@ class GrainCaller::Impl {
         std::move(message).Fail(std::move(time));
         return TellResult::kFull;
       }
-      if (!can_be_overtaken && MayBeFirstAsk(message)) {
+      if (MayBeFirstAsk(message)) {
         if (out != nullptr) out->KeepIn(message);
         rest.first_ask = FirstAsk::kPossible;
         return std::nullopt;
@@ -214,7 +214,8 @@ class GrainCaller::Impl {
 
   bool MayBeFirstAsk(const RemoteMessage& message) const {
     return options_.placer != nullptr && options_.placer->knows_other_hosts() &&
-           !lines_->SkipsLine(message) && !lines_->IsCrowded();
+           quern::internal::AskerStandsStill(message) && !lines_->SkipsLine(message) &&
+           !lines_->IsCrowded();
   }
 
   // Takes the message if it can carry a step to the host. A plan needs a lock that comes before those of the shards.

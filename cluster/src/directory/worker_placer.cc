@@ -51,12 +51,15 @@ std::optional<WorkerPlacer::Plan> WorkerPlacer::PlanForAsk(const GrainId& id, Ti
   return plan;
 }
 
-void WorkerPlacer::OnStarted(const GrainId& id, const Plan& plan, const Epoch& epoch) {
+bool WorkerPlacer::OnStarted(const GrainId& id, const Plan& plan, const Epoch& epoch) {
   if (plan.host != plan.permit->self()) {
-    plan.permit->AnsweredAt(plan.host).store(parts_.clock.Now(), std::memory_order_relaxed);
+    const Time now = parts_.clock.Now();
+    if (now >= plan.deadline) return false;
+    plan.permit->AnsweredAt(plan.host).store(now, std::memory_order_relaxed);
     if (!knows_other_hosts()) knows_other_hosts_.store(true, std::memory_order_relaxed);
   }
   if (plan.host != plan.owner) Ask(id, plan, plan.owner, epoch, [](const StepResult&) {});
+  return true;
 }
 
 void WorkerPlacer::TakeStep(const std::shared_ptr<Search>& search, const Member* at,
@@ -94,7 +97,7 @@ void WorkerPlacer::Close() {
 }
 
 void WorkerPlacer::OnStep(const GrainId& id, const PlacementStep& step, StepDone done) {
-  if (!is_open_ || parts_.term(id) != step.epoch.home_term) return done({});
+  if (!Admits(id, step.epoch)) return done({});
   parts_.local->TakeStep(id, step, /*only_new=*/false, std::move(done));
 }
 

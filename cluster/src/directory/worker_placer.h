@@ -63,11 +63,16 @@ class WorkerPlacer : public std::enable_shared_from_this<WorkerPlacer> {
   void AskOwner(const GrainId& id, const Plan& plan, StepDone done) {
     Ask(id, plan, plan.owner, plan.wanted, std::move(done));
   }
-  // Takes the last step, after the host has answered with that activation.
-  void OnStarted(const GrainId& id, const Plan& plan, const Epoch& epoch);
+  // Takes the last step, after the host has answered with that activation. Returns false if the time of the plan
+  // is over, so that the host may have left since.
+  bool OnStarted(const GrainId& id, const Plan& plan, const Epoch& epoch);
 
   // Takes a step for another member. All are refused before Open().
   void OnStep(const GrainId& id, const PlacementStep& step, StepDone done);
+  // Acts as the first check of OnStep(). It runs the program's home rule, so hold no lock.
+  bool Admits(const GrainId& id, const Epoch& epoch) const {
+    return is_open_ && parts_.term(id) == epoch.home_term;
+  }
   void Open() { is_open_ = true; }
 
   // Ends the use of Parts::ask. Callers that wait may get no answer.

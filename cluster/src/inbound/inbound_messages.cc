@@ -53,7 +53,7 @@ remoting::UserMessage AddressOf(const remoting::UserMessage& wire) {
 struct HeldAsk {
   void Deliver(const internal::StepResult& step) {
     if (step.is_active) {
-      back->started = step.epoch;
+      *started = step.epoch;
       using enum GrainDelivery::Outcome;
       const GrainDelivery delivery = port.DeliverToGrain(id, step.epoch, message);
       if (delivery.outcome == kAccepted || delivery.outcome == kRefused) return;
@@ -64,7 +64,7 @@ struct HeldAsk {
   NetworkPort& port;
   GrainId id;
   RemoteMessage message;
-  WayBack* back;  // owned by the message
+  std::shared_ptr<Epoch> started;  // that of its WayBack
 };
 
 }  // namespace
@@ -154,19 +154,21 @@ void InboundMessages::ReceiveFirstAsk(std::optional<size_t> reader, internal::Wo
   Reader* const own = reader.has_value() ? &readers_[*reader] : nullptr;
   wire.call_chain.pop_back();
   UnmarkAskers(wire.call_chain, context_.process_id);
-  WayBack* back = nullptr;
+  auto started = quern::internal::SharedInBlock<Epoch>();
   std::optional<RemoteMessage> ask =
       DecodeAnswerable(own != nullptr ? *own->inbox : *inbox_, wire, std::move(credit),
-                       std::move(replier), /*continues=*/false, context_.options.node_id, &back);
+                       std::move(replier), /*continues=*/false, context_.options.node_id, started);
   if (!ask.has_value()) return;
-  const auto held =
-      quern::internal::SharedInBlock<HeldAsk>(context_.port, wire.grain, *std::move(ask), back);
+  const auto held = quern::internal::SharedInBlock<HeldAsk>(context_.port, wire.grain,
+                                                            *std::move(ask), std::move(started));
+  if (!placer.Admits(wire.grain, wire.target_epoch)) return held->Deliver({});
   std::optional<ShortLock::Holder> lock;
   if (own != nullptr) lock.emplace(own->delivering);
   const bool may_overtake = own != nullptr && own->posted.load(std::memory_order_acquire) != 0;
   if (drained_ || may_overtake) return held->Deliver({});
-  placer.OnStep(wire.grain, {.host = context_.process_id, .epoch = wire.target_epoch},
-                [held](const internal::StepResult& step) { held->Deliver(step); });
+  placer.local()->TakeStep(wire.grain, {.host = context_.process_id, .epoch = wire.target_epoch},
+                           /*only_new=*/false,
+                           [held](const internal::StepResult& step) { held->Deliver(step); });
 }
 
 // Only this thread raises `posted`, so the first tell's way to an actor is that of all.

@@ -72,7 +72,7 @@ struct WayBack {
     Overwrite(answer.sender.grain.kind, &reply->sender.grain.kind);
     Overwrite(answer.sender.grain.key, &reply->sender.grain.key);
     reply->sender.epoch = answer.sender.epoch;
-    const bool is_elsewhere = started.counter != 0 && started != answer.sender.epoch;
+    const bool is_elsewhere = started != nullptr && *started != answer.sender.epoch;
     reply->sender.actor_id = is_elsewhere ? kAnsweredElsewhere : answer.sender.actor_id;
     if (answer.body.size() > kCopiedReplyBytes) return SendLent(*reply, answer.body);
     Overwrite(answer.body, &reply->body);
@@ -89,7 +89,8 @@ struct WayBack {
 
   remoting::Replier replier;
   GrainId asked;
-  Epoch started;  // by the step that the ask carries, if any
+  // The result of the step that the ask carries, if any. Shared, because a cancellation may end this object first.
+  std::shared_ptr<const Epoch> started;
 };
 
 // Adds the name of this node, which the caller does not know.
@@ -97,25 +98,24 @@ struct WayBack {
   return quern::internal::Reworded(status, node + ": " + std::string(status.message()));
 }
 
-// Returns nothing if the message was refused, in the name of `node`. An ask owns what `way_back` is set to.
-inline std::optional<RemoteMessage> DecodeAnswerable(NetworkInbox& inbox,
-                                                     const remoting::UserMessage& wire,
-                                                     Credit&& credit, remoting::Replier&& replier,
-                                                     bool continues, const std::string& node,
-                                                     WayBack** way_back = nullptr) {
+// Returns nothing if the message was refused, in the name of `node`.
+inline std::optional<RemoteMessage> DecodeAnswerable(
+    NetworkInbox& inbox, const remoting::UserMessage& wire, Credit&& credit,
+    remoting::Replier&& replier, bool continues, const std::string& node,
+    std::shared_ptr<const Epoch> started = nullptr) {
   ArrivedMessage arrived = Arrived(
       wire, wire.grain.kind.empty() ? SplitActorPath(wire.actor_path).kind : wire.grain.kind);
   arrived.credit = std::move(credit);
   WayBack* back = nullptr;
   if (replier) {
     auto owned = std::make_unique<WayBack>(std::move(replier), wire.grain);
+    owned->started = std::move(started);
     back = owned.get();
     arrived.on_reply = [owned = std::move(owned)](EncodedReply& answer) { owned->Send(answer); };
   }
   StatusOr<RemoteMessage> message = inbox.Decode(arrived);
   if (message.ok()) {
     if (continues) quern::internal::SetAskerContinues(*message);
-    if (way_back != nullptr) *way_back = back;
     return *std::move(message);
   }
   if (back == nullptr) return std::nullopt;

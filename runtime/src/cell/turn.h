@@ -39,6 +39,7 @@ struct Turn : ScheduledTurn {
   const AnswerWait* wait = nullptr;  // the wait for an answer, while it lasts
   bool consuming = true;             // false: another turn of the cell has the mailbox
   bool piped = false;                // a pipe: its asks do not block the actor
+  bool has_group = false;            // it has started a fiber of a FiberGroup
   Disposition disposition = Disposition::kFinish;  // of `envelope`
   bool skipped =
       false;  // a message has ended without its handler; only an actor resets and reads it

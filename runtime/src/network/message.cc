@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "base/describe_exception.h"
+#include "cell/mailbox_cell.h"
+#include "cell/turn.h"
 #include "messaging/ask_outcome.h"
 #include "messaging/call_chain.h"
 #include "messaging/envelope_extra.h"
@@ -212,6 +214,16 @@ internal::KnownGrain* internal::KnownGrainOf(const RemoteMessage& message, const
 
 bool internal::AskerContinues(const RemoteMessage& message) {
   return (message.get()->flags & kAskerContinuesFlag) != 0;
+}
+
+// An ask that was forwarded, or held until a save, has another chain than the present turn.
+bool internal::AskerStandsStill(const RemoteMessage& ask) {
+  if (!ask.expects_reply() || AskerContinues(ask)) return false;
+  const CallChain* const chain = ask.get()->ask().chain;
+  const Turn* const turn = CurrentTurn();
+  if (turn == nullptr) return chain == nullptr && SenderIdOf(*ask.get()) == 0;
+  return chain != nullptr && chain == turn->inner_chain && !turn->in_group && !turn->has_group &&
+         !turn->cell->reentrant();
 }
 
 std::string_view internal::KindAskedByPeer(const RemoteMessage& message) {

@@ -86,7 +86,7 @@ void FiberGroup::Go(std::function<void()> fn) {
   turn->envelope = owner.envelope;
   turn->deadline = owner.deadline;
   turn->cancelled = owner.cancelled;
-  turn->in_group = true;
+  turn->in_group = owner.has_group = true;
   turn->handler = owner.handler;
   turn->piped = owner.piped;
   turn->headers = owner.headers;

@@ -217,6 +217,65 @@ TEST_P(FirstAskTest, AnAskFollowsATellThatWaitsAtTheFormerHost) {
   }
 }
 
+// Each of these senders tells while its ask waits. The start is so slow that the host would refuse the ask.
+TEST_P(FirstAskTest, NoLaterTellOfItsSenderOvertakesAnAsk) {
+  world_.start_takes = 1s;
+  std::vector<int32_t> notes;
+  std::string key;
+  const auto ask = [&] { notes.push_back(DeskOf(key).Ask(Count()).value_or(-1)); };
+  const auto tell = [&] { DeskOf(key).Tell(Note()); };
+  const auto plain = cluster_.system(0).Spawn<Asker>("plain").value();
+  const auto reentrant =
+      cluster_.system(0).Spawn<Asker>({.reentrancy = Reentrancy::kAllowAll}, "reentrant").value();
+  const auto two_handlers = [&] {
+    reentrant.Tell(Job{[&](Context&) { ask(); }});
+    reentrant.Tell(Job{[&](Context&) { tell(); }});
+  };
+  const auto two_fibers = [&] {
+    plain.Tell(Job{[&](Context&) {
+      FiberGroup group;
+      group.Go(ask);
+      group.Go(tell);
+      EXPECT_THAT(group.Wait(), IsOk());
+    }});
+  };
+  const auto handler_and_fiber = [&] {
+    plain.Tell(Job{[&](Context&) {
+      FiberGroup group;
+      group.Go(tell);  // begins when the handler waits
+      ask();
+      EXPECT_THAT(group.Wait(), IsOk());
+    }});
+  };
+
+  for (const auto& send :
+       std::vector<std::function<void()>>{two_handlers, two_fibers, handler_and_fiber}) {
+    Warm();
+    key = NewKey();
+    send();
+    cluster_.RunFor(3s);
+  }
+
+  EXPECT_THAT(notes, ElementsAre(0, 0, 0));
+}
+
+TEST_P(FirstAskTest, AnAskThatIsCancelledDuringTheStartDoesNotRun) {
+  world_.start_takes = 5 * kRoundTrip;
+  for (int i = 0; i < kKeys; ++i) {
+    Warm();
+    const std::string key = NewKey();
+    const auto asker = cluster_.system(0).Spawn<Asker>("asker-" + key).value();
+    asker.Tell(Job{[&](Context&) { DeskOf(key).Ask(Count{.call = i}).IgnoreError(); }});
+    ASSERT_TRUE(cluster_.RunUntil([&] { return world_.starts[key] == 1; }));
+
+    asker.Stop();
+    cluster_.RunFor(1s);
+
+    EXPECT_EQ(world_.runs[i], 0);
+    EXPECT_THAT(DeskOf(key).Ask(Count{.call = -1}), IsOk());
+  }
+}
+
 TEST_P(FirstAskTest, AnAskIsNotRepeatedAfterTheCrashOfItsHost) {
   Warm();
   std::optional<Status> asked;

@@ -28,6 +28,8 @@ namespace quern::internal {
 // Returns true for an ask whose asker does not wait, and may send more before the answer comes.
 bool AskerContinues(const RemoteMessage& message);
 void SetAskerContinues(RemoteMessage& message);
+// Returns true if the calling code waits for this ask, and no other handler or fiber of its sender runs meanwhile.
+bool AskerStandsStill(const RemoteMessage& ask);
 
 // Returns the kind for which the message has arrived from a peer, or "" if it was sent in this process.
 std::string_view KindAskedByPeer(const RemoteMessage& message);
