@@ -5,11 +5,13 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <string>
+#include <thread>
 
 #include <gtest/gtest.h>
 
@@ -97,8 +99,13 @@ struct ItemApi : Protocol<void(Touch)> {
   static constexpr std::string_view kKind = "item";
 };
 struct Item : Grain<ItemApi> {
-  void On(const Touch& touch) { content.assign(touch.bytes, 'x'); }
+  explicit Item(std::atomic<int>* its_touches) : touches(its_touches) {}
+  void On(const Touch& touch) {
+    content.assign(touch.bytes, 'x');
+    ++*touches;
+  }
 
+  std::atomic<int>* const touches;
   std::string content;
 };
 
@@ -117,9 +124,10 @@ struct Scan {
 // Exits with 0 if each key was served, the peak was low enough, and the memory has come back.
 [[noreturn]] void RunScan(const Scan& scan) {
   constexpr size_t kLeftMax = 24 * kMiB;
+  std::atomic<int> touches = 0;
   System system({.workers = 2, .eviction = {.memory_max = scan.memory_max}});
   const size_t before = ResidentBytes();
-  if (!system.Host<Item>({.idle_timeout = 1h}).ok()) Exit(false, "not hosted");
+  if (!system.Host<Item>({.idle_timeout = 1h}, &touches).ok()) Exit(false, "not hosted");
   size_t peak = 0;
   for (int key = 0; key < scan.keys; ++key) {
     const auto item = system.Grain<ItemApi>(std::to_string(key));
@@ -133,6 +141,10 @@ struct Scan {
   }
   if (peak > scan.peak_max) Exit(false, "peak: " + std::to_string(peak / kMiB));
   if (system.Metrics().Value("quern_memory_shed_grains_total") == 0) Exit(false, "none was shed");
+  // A tell that still waits would activate its grain again.
+  const Time served = system.clock().Now() + 30s;
+  while (touches < scan.keys && system.clock().Now() < served) std::this_thread::yield();
+  if (touches != scan.keys) Exit(false, "served: " + std::to_string(touches));
   for (int key = 0; key < scan.keys; ++key)
     system.Deactivate(system.Grain<ItemApi>(std::to_string(key))).IgnoreError();
   const Time deadline = system.clock().Now() + 30s;

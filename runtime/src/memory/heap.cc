@@ -4,6 +4,7 @@
 #include <malloc.h>
 
 #include <cstdlib>
+#include <string>
 
 // In a static program with jemalloc, strong references would also link glibc's malloc().
 #pragma weak malloc_trim
@@ -67,6 +68,19 @@ void* TightAllocateZeroed(size_t bytes) {
 }
 
 void TightFree(void* memory) { HasGlibcBesideJemalloc() ? __libc_free(memory) : std::free(memory); }
+
+// glibc reserves 64 MiB at a thread's first allocation (malloc/arena.c, new_heap). The steps of jemalloc grow with its
+// heap, unless they have a limit (jemalloc(3), arena.<i>.retain_grow_limit).
+void PrepareHeapOfThread() {
+  TightFree(TightAllocate(1));
+  auto* const control = JemallocControl();
+  unsigned arena = 0;
+  size_t arena_bytes = sizeof arena;
+  if (control == nullptr || control("thread.arena", &arena, &arena_bytes, nullptr, 0) != 0) return;
+  size_t step_max = size_t{4} << 20;
+  const std::string name = "arena." + std::to_string(arena) + ".retain_grow_limit";
+  control(name.c_str(), nullptr, nullptr, &step_max, sizeof step_max);
+}
 
 // 4096 is MALLCTL_ARENAS_ALL.
 void DecayHeap() { TellJemalloc("arena.4096.decay"); }

@@ -17,6 +17,10 @@ void* TightAllocate(size_t bytes);
 void* TightAllocateZeroed(size_t bytes);
 void TightFree(void* memory);
 
+// Keeps the calling thread from later reserving many addresses at once. That would use up the room that the memory
+// bound has left under RLIMIT_AS.
+void PrepareHeapOfThread();
+
 // Returns to the kernel the free pages that jemalloc has kept for long enough. By itself it does so only
 // while threads allocate, so an idle process needs periodic calls.
 void DecayHeap();

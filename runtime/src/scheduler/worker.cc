@@ -4,6 +4,7 @@
 
 #include <boost/fiber/operations.hpp>
 
+#include "memory/heap.h"
 #include "quern/runtime/internal/wake_batch.h"
 #include "scheduler/admission.h"
 #include "scheduler/idle_stack.h"
@@ -56,6 +57,7 @@ Worker::~Worker() = default;
 
 void Worker::Run() {
   SetCurrent(this);
+  PrepareHeapOfThread();
   IdleStack idle_stack(idle_loop_);
   boost::fibers::use_scheduling_algorithm<WorkerAlgorithm>(*this, idle_stack);
   const OwnThread own(scheduler_.environment(), this);
