@@ -32,8 +32,9 @@ class InstructionsTest(unittest.TestCase):
                 self.assertLessEqual(each, limit)
 
     def test_an_idle_actor_takes_little_memory(self):
-        # Up to 100 kB of the growth are stacks and pages of code. With fewer actors, they decide the rounding.
-        runs = [subprocess.run([PROGRAM, "idle-actors", "--size", "1000000"], timeout=60, capture_output=True, check=True) for _ in range(3)]
+        # With fewer actors the stacks would decide the rounding. A second worker adds up to 1 MB, depending on what it steals.
+        command = [PROGRAM, "idle-actors", "--size", "1000000", "--workers", "1"]
+        runs = [subprocess.run(command, timeout=60, capture_output=True, check=True) for _ in range(3)]
         # On a busy machine the watchdog reports the spawning handler, and its stack trace takes about 1 MB.
         median = sorted(json.loads(run.stdout)["bytes_each"] - (b"holds its worker" in run.stderr) for run in runs)[1]
         self.assertLessEqual(round(median), IDLE_ACTOR_BYTES_MAX)  # whole pages are counted

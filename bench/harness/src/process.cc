@@ -17,8 +17,9 @@ namespace quern::bench {
 int64_t ResidentBytes() {
   int64_t total = 0;
   int64_t resident = 0;
-  std::ifstream("/proc/self/statm") >> total >> resident;
-  return resident * sysconf(_SC_PAGESIZE);
+  int64_t of_files = 0;  // pages of code, which the kernel maps in batches of its own choice
+  std::ifstream("/proc/self/statm") >> total >> resident >> of_files;
+  return (resident - of_files) * sysconf(_SC_PAGESIZE);
 }
 
 int64_t ResidentBytesMax() {

@@ -7,7 +7,7 @@
 
 namespace quern::bench {
 
-// Returns the resident memory, a multiple of the page size.
+// Returns the resident memory without files, a multiple of the page size.
 int64_t ResidentBytes();
 // Returns the maximum of the resident memory so far.
 int64_t ResidentBytesMax();
