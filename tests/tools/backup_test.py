@@ -266,8 +266,8 @@ class PartsTest(BackupTest):
     def test_jobs_move_from_one_jetstream_domain_to_another(self):
         east, west = (SERVERS.nats(name, domain=name) for name in ("east", "west"))
         self.filled(east, jobs=3)
-        queue = next((SERVERS.folder / "east").glob("jetstream/*/streams/*-jobs-*/meta.inf"))
-        self.assertIn("@east.", queue.read_text())  # a new cluster needs no final step for that
+        queues = (SERVERS.folder / "east").glob("jetstream/*/streams/*-jobs-*/meta.inf")
+        self.assertEqual({"@east." in queue.read_text() for queue in queues}, {True})  # a new cluster needs no final step for that
 
         self.quern("migrate", "--from", east, "--to", west)
 

@@ -219,6 +219,7 @@ void ParkedQueues::List(DurableStore& store, Duration timeout, const Route::Done
   store.List(query, timeout,
              [self = shared_from_this(), done](const StatusOr<StoreListing>& listing) {
                if (listing.ok()) self->OnListed(listing->queues);
+               if (absl::IsUnimplemented(listing.status())) self->Watch(kParkedQueue, kParkedType);
                done(absl::IsUnimplemented(listing.status()) ? absl::OkStatus() : listing.status());
              });
 }

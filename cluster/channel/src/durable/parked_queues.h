@@ -39,8 +39,8 @@ class ParkedQueues : public std::enable_shared_from_this<ParkedQueues> {
   // Returns true if a store was set, even after Stop().
   bool has_store() const;
 
-  // Includes a queue in Count(). A count creates its queue, so kParkedQueue is left out until the
-  // System has a use for it. With kLogType, it includes a log in NamesWithUnread().
+  // Includes a queue in Count(), which then creates it. Listings count kParkedQueue until it is used, because a
+  // node that is still joining does not know its subjects. With kLogType, it includes a log in NamesWithUnread().
   void Watch(std::string_view name, std::string_view type);
 
   // These are as in Parking.

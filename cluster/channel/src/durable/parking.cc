@@ -146,7 +146,6 @@ void Parking::NoteStalled(std::string_view name, Duration lasting) {
 }
 
 RoutePtr Parking::Offer(Route route) {
-  queues_->Watch(kParkedQueue, kParkedType);
   RoutePtr offer = std::make_shared<const Route>(std::move(route));
   const absl::MutexLock lock(&mutex_);
   if (offered_.size() >= sweep_at_) {
@@ -158,7 +157,6 @@ RoutePtr Parking::Offer(Route route) {
 }
 
 void Parking::Keep(Route route) {
-  queues_->Watch(kParkedQueue, kParkedType);
   RoutePtr kept = std::make_shared<const Route>(std::move(route));
   const absl::MutexLock lock(&mutex_);
   if (kept_.size() < kChannelsMax || kept_.contains(kept->name)) kept_[kept->name].swap(kept);

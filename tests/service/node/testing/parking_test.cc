@@ -299,6 +299,17 @@ TEST_F(ParkingTest, TheBacklogOfADurableChannelIsAMetric) {
   EXPECT_EQ(system().Metrics().Value(metric_names::kDurableJobs, "jobs"), 3);
 }
 
+TEST_F(ParkingTest, ARestartedNodeCountsParkedMessagesWithoutOpeningTheirQueue) {
+  const auto producer = Produce({.park_after = kParkAfter});
+  cluster_.RunFor(2 * kParkAfter);
+  Restart();
+
+  (void)system().Metrics();
+  cluster_.RunFor(1s);
+
+  EXPECT_EQ(system().Metrics().Value(metric_names::kParkedMessages, queue_), 1);
+}
+
 TEST_F(ParkingTest, ADurableSubscriptionParksAndDoesNotRepeatTheMessageAfterACrash) {
   const auto subscribe = [&] {
     return system().topics().Subscribe<Line>("lines.*", system().Grain<AuditApi>("a"),
