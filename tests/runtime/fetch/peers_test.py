@@ -7,6 +7,7 @@ import contextlib
 import itertools
 import pathlib
 import random
+import signal
 import ssl
 import subprocess
 import sys
@@ -62,6 +63,20 @@ class ClientTest(unittest.TestCase):
             return client.said(f"end {number} ")[0].split(" ", 2)[2]
 
         return result
+
+    @contextlib.contextmanager
+    def client_paused(self):
+        """Stops the client while all its threads wait."""
+        def states():
+            return {stat.read_text().rpartition(") ")[2][0] for stat in pathlib.Path(f"/proc/{self.client.pid}/task").glob("*/stat")}
+
+        eventually(lambda: states() == {"S"})
+        self.client.signal(signal.SIGSTOP)
+        try:
+            eventually(lambda: states() == {"T"})
+            yield
+        finally:
+            self.client.signal(signal.SIGCONT)
 
     def connect(self, server):
         """Returns a new connection, on which a call has succeeded."""
@@ -217,10 +232,23 @@ class Http1Test(ClientTest):
             result = self.call(server.url, size=LARGE)
             peer = server.accept()
             peer.head()
-            peer.answer(code, "enough")
-            peer.reset()
+            with self.client_paused():  # see TransferLoop::Turn() for a reset that crosses a write
+                peer.answer(code, "enough")
+                peer.reset()
 
             self.assertEqual(result(), f"{code} enough")
+
+    def test_a_reset_that_crosses_the_upload_gives_the_response_or_an_unknown_outcome(self):
+        server = Server(self, Http1)
+        result = self.call(server.url, size=LARGE)
+        peer = server.accept()
+        peer.head()
+
+        peer.answer(413, "enough")
+        peer.reset()
+
+        self.assertRegex(result(), "^(413 enough$|DEADLINE_EXCEEDED.*the outcome is unknown)")
+        self.assertEqual(server.connections, 1)
 
     def test_an_upload_that_the_server_ignores_after_its_response_ends(self):
         server = Server(self, Http1)

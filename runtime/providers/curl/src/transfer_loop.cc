@@ -125,7 +125,8 @@ bool TransferLoop::Turn() {
       continue;
     }
     // Without events, libcurl polls the socket itself. So it reads an early response that has
-    // arrived since, and does not lose it by a write that fails.
+    // arrived since, and does not lose it by a write that fails. A reset between that poll and the write
+    // still hides the response (RFC 9112, 9.6; lib/transfer.c, Curl_readwrite): the outcome is then unknown.
     Act(events[i].data.fd, (events[i].events & EPOLLOUT) != 0 ? 0 : CURL_CSELECT_IN);
   }
   while (!wakes_.empty() && wakes_.begin()->first <= SystemClock().Now())
