@@ -9,7 +9,9 @@ With --measure it prints how long reminders take to set and to load instead.
 from __future__ import annotations
 
 import collections.abc
+import contextlib
 import pathlib
+import sqlite3
 import sys
 import tempfile
 import time
@@ -65,10 +67,18 @@ def check_ticks(cluster: Cluster, set_at: float, event: str) -> None:
     print(f"{promise}:", cluster.until(f"ticks {DIARIES}", lambda answer: answer.isdigit() and int(answer) >= due, promise))
 
 
-def check_sales(cluster: Cluster) -> None:
-    """Needs a single node. A call of a till would make it send, so the book is read first."""
+def wake_ups_in(path: str) -> int:
+    with contextlib.closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as database:
+        return int(database.execute("SELECT count(wake_ns) FROM grain_state").fetchone()[0])
+
+
+def check_sales(cluster: Cluster, wake_ups: collections.abc.Callable[[], int] = lambda: 0) -> None:
+    """Needs a single node. A call of a till would make it send, so the book is read first.
+
+    `wake_ups` counts those that a store keeps with the states, and not as entries.
+    """
     early = cluster.until("booked", str.isdigit, "the book has each sale once and in order")
-    cluster.until("entries", lambda answer: answer == str(DIARIES), "all wake-up entries end")
+    cluster.until("entries", lambda answer: answer == str(DIARIES) and wake_ups() == 0, "all wake-ups end")
     booked = cluster.until("booked", str.isdigit, "the book has each sale once and in order")
     sold = cluster.until("sold", str.isdigit, "the tills answer")
     if booked != sold:
@@ -99,7 +109,7 @@ def kill(cluster: Cluster, folder: str) -> None:
     cluster.until("sell 400", lambda answer: answer == "done", "tills sell in one process")
     cluster.kill_all()
     cluster.start(1)
-    check_sales(cluster)
+    check_sales(cluster, lambda: wake_ups_in(f"{folder}/sqlite/state.db"))
     check_ticks(cluster, set_at, "a single process is killed")
 
 
