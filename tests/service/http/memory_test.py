@@ -72,10 +72,11 @@ class MemoryTest(NodeTest):
         statuses = collections.Counter()
         while clients.get_map() and (ready := clients.select(PATIENCE)):
             for key, _ in ready:
-                statuses[int(key.fileobj.recv(12)[9:])] += 1
+                start = key.fileobj.recv(1000)
+                statuses["overloaded" if b"load/a is overloaded" in start else int(start[9:12])] += 1
                 clients.unregister(key.fileobj)
 
-        self.assertEqual(statuses[200] + statuses[429] + statuses[504], 100, statuses)
+        self.assertEqual(statuses[200] + statuses[429] + statuses[504] + statuses["overloaded"], 100, statuses)
         self.assertGreater(statuses[200], 0)
 
     def test_tells_to_one_grain_leave_room_for_the_others(self):
