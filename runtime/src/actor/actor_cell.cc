@@ -19,6 +19,7 @@
 #include "cell/message_loop.h"
 #include "cell/refusals.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/prefetch.h"
 #include "quern/runtime/context.h"
 #include "quern/runtime/death_watch.h"
 #include "quern/runtime/event_stream.h"
@@ -104,6 +105,21 @@ StatusOr<CellPtr<ActorNode>> ActorCell::Spawn(ActorNode& parent, const SpawnRequ
 }
 
 // --- Messages ---------------------------------------------------------------------------------
+
+void ActorCell::PrefetchOwnMemory() const {
+  if (const ActorExtras* const extras = extras_if_any()) {
+    PrefetchToRead(&extras->wind_down);
+    PrefetchToRead(&extras->timers);
+  }
+  PrefetchTurn();
+}
+
+void ActorCell::PrefetchWork() const {
+  ActorNode::PrefetchWork();
+  const ActorExtras* const extras = extras_if_any();
+  if (extras != nullptr && extras->timers != nullptr)
+    PrefetchLines(extras->timers.get(), sizeof(ActorTimers));
+}
 
 void ActorCell::RunTurn(Worker& worker) { TurnOf(*this, worker); }
 

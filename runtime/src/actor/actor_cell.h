@@ -41,6 +41,8 @@ class ActorCell final : public ActorNode {
  protected:
   friend class MailboxCell;
   void RunTurn(Worker& worker) override;
+  void PrefetchOwnMemory() const override;
+  void PrefetchWork() const override;
   TurnEnd RunMessages(Turn& turn, int clock_mask) override;
   TurnResult OnSignals(Turn& turn, uint32_t bits) override;
   TurnResult OnMessage(Turn& turn, Envelope* envelope) override;

@@ -90,6 +90,7 @@ class ActorNode : public MailboxCell {
   // Return the optional parts: extras() to read them, which are all empty if the actor has none,
   // and MakeExtras() to use them. Thread-safe.
   const ActorExtras& extras() const;
+  const ActorExtras* extras_if_any() const { return extras_.GetIfCreated(); }
   ActorExtras& MakeExtras() { return extras_.Get(); }
 
   // Returns the children and their failures. Thread-safe.

@@ -6,6 +6,7 @@
 #include "cell/mailbox_cell.h"
 #include "cell/turn.h"
 #include "messaging/envelope_extra.h"
+#include "messaging/prefetch.h"
 #include "quern/runtime/check.h"
 #include "quern/runtime/internal/cron_days.h"
 #include "quern/runtime/internal/cron_steps.h"
@@ -26,6 +27,7 @@ StatusOr<TimerId> ActorTimers::Start(Turn& turn, TimerKind kind, Duration delay,
     return absl::InvalidArgumentError("start a timer: the period must be positive");
   }
   delay = std::clamp(delay, Duration::zero(), kTimerDelayMax);
+  Prefetch();
   Timer timer;
   timer.due = TimeAfter(turn.worker->ReadClock(), delay);
   timer.period = kind == TimerKind::kOnce ? Duration::zero() : delay;
@@ -50,16 +52,21 @@ StatusOr<TimerId> ActorTimers::StartCron(Turn& turn, CronSchedule schedule,
 TimerId ActorTimers::Add(Turn& turn, Timer timer) {
   QUERN_CHECK(timers_.size() < kTimersPerActorMax);  // memory ends long before
   timer.serial = ++last_serial_;
-  if (free_.empty()) {
-    free_.push_back(static_cast<Slot>(timers_.size()));
+  if (first_free_ == kNoSlot) {
+    first_free_ = static_cast<Slot>(timers_.size());
     timers_.emplace_back();
   }
-  const Slot slot = free_.back();
-  free_.pop_back();
+  const Slot slot = std::exchange(first_free_, timers_[first_free_].next_free);
   timers_[slot] = std::move(timer);
   Push(slot);
   SetAlarm(turn);
   return IdOf(slot);
+}
+
+void ActorTimers::Prefetch() const {
+  if (first_free_ != kNoSlot) PrefetchLines(&timers_[first_free_], sizeof(Timer));
+  PrefetchLines(alarm_.get(), sizeof(CellTimer));
+  if (!queue_.empty()) PrefetchLines(&timers_[queue_.begin()->second], sizeof(Timer));
 }
 
 TimerId ActorTimers::IdOf(Slot slot) const { return (TimerId{timers_[slot].serial} << 32) | slot; }
@@ -78,7 +85,7 @@ void ActorTimers::Free(Slot slot) {
   if (timer.waits) std::erase(waiting_, slot);
   if (timer.mark != nullptr) timer.mark->Notify(nullptr);
   timer = Timer{};
-  free_.push_back(slot);
+  timer.next_free = std::exchange(first_free_, slot);
 }
 
 bool ActorTimers::Cancel(TimerId id) {
@@ -97,8 +104,11 @@ bool ActorTimers::BeginTick(TimerId id, bool repeats) {
     const Slot slot = Find(id);
     return slot != kNoSlot && !timers_[slot].paused;
   }
-  const auto last = last_ticks_.extract(id);
-  return !last || !last.mapped();
+  const auto last = last_ticks_.find(id);
+  if (last == last_ticks_.end()) return true;
+  const bool is_cancelled = last->second;
+  last_ticks_.erase(last);
+  return !is_cancelled;
 }
 
 void ActorTimers::NoteLastTick(TimerId id) {
@@ -125,7 +135,7 @@ void ActorTimers::CancelAll() {
     for (Envelope* tick : postponed->ticks) DropEnvelope(tick, absl::OkStatus());
   }
   timers_.clear();
-  free_.clear();
+  first_free_ = kNoSlot;
   queue_.clear();
   waiting_.clear();
   alarm_.reset();
@@ -170,7 +180,7 @@ bool ActorTimers::Resume(Turn& turn, TimerId id) {
 
 bool ActorTimers::HasSingleTickAhead(Time now) const {
   return std::ranges::any_of(queue_, [&](const auto& queued) {
-    const bool means_never = queued.first - now > kTimerDelayMax / 2;
+    const bool means_never = queued.first.first - now > kTimerDelayMax / 2;
     return timers_[queued.second].kind == TimerKind::kOnce && !means_never;
   });
 }
@@ -196,13 +206,13 @@ std::vector<TimerInfo> ActorTimers::List(Turn& turn) const {
 }
 
 void ActorTimers::Fire(Turn& turn) {
+  Prefetch();
   const Time now = turn.worker->ReadClock();
   if (alarm_due_ <= now) alarm_due_ = kNever;
   if (const auto postponed = std::move(postponed_)) {
     for (Envelope* tick : postponed->ticks) turn.cell->Post(tick);
   }
-  while (!queue_.empty() && queue_.begin()->first <= now)
-    FireOne(turn, queue_.begin()->second, now);
+  while (FirstDue() <= now) FireOne(turn, queue_.begin()->second, now);
   SettleWaiting(turn, now);
   SetAlarm(turn);
 }
@@ -329,8 +339,7 @@ void ActorTimers::SettleWaiting(Turn& turn, Time now) {
 // Makes the alarm fire when the first timer is due. An alarm on another worker cannot be moved: a
 // new one replaces it.
 void ActorTimers::SetAlarm(Turn& turn) {
-  Time due = postponed_ == nullptr ? kNever : postponed_->until;
-  if (!queue_.empty()) due = std::min(due, queue_.begin()->first);
+  const Time due = std::min(postponed_ == nullptr ? kNever : postponed_->until, FirstDue());
   if (alarm_due_ <= due) return;
   if (alarm_ == nullptr || !alarm_->Move(*turn.worker, due)) {
     alarm_.reset(CellTimer::Arm(*turn.worker, due, CellPtr<Runnable>::Share(turn.cell),
@@ -340,7 +349,8 @@ void ActorTimers::SetAlarm(Turn& turn) {
 }
 
 void ActorTimers::Push(Slot slot) {
-  timers_[slot].place = queue_.emplace(timers_[slot].due, slot);
+  timers_[slot].place = {timers_[slot].due, ++pushes_};
+  queue_.try_emplace(timers_[slot].place, slot);
   timers_[slot].queued = true;
 }
 
@@ -350,9 +360,8 @@ void ActorTimers::Take(Slot slot) {
 }
 
 void ActorTimers::Settle(Slot slot) {
-  auto node = queue_.extract(timers_[slot].place);
-  node.key() = timers_[slot].due;
-  timers_[slot].place = queue_.insert(std::move(node));
+  Take(slot);
+  Push(slot);
 }
 
 Cell* TakeConstructingCell() {

@@ -7,9 +7,11 @@
 #define QUERN_RUNTIME_SRC_CELL_ACTOR_TIMERS_H_
 
 #include <cstdint>
-#include <map>
 #include <memory>
+#include <utility>
 #include <vector>
+
+#include <absl/container/btree_map.h>
 
 #include "quern/runtime/clock.h"
 #include "quern/runtime/cron.h"
@@ -59,7 +61,7 @@ class ActorTimers {
 
  private:
   using Slot = uint32_t;
-  using Queue = std::multimap<Time, Slot>;  // timers with one due time keep their order
+  using Place = std::pair<Time, uint64_t>;  // the number keeps timers with one due time in order
   static constexpr Slot kNoSlot = UINT32_MAX;
 
   struct CronJob {
@@ -73,9 +75,10 @@ class ActorTimers {
     std::unique_ptr<TickSource> source;  // creates the message; null: the slot is free
     std::shared_ptr<TickMark> mark;      // created by the first tick of a repeating timer
     std::unique_ptr<CronJob> cron;
-    Headers headers;        // of the only tick, if the timer does not repeat
-    Queue::iterator place;  // while it is queued
+    Headers headers;  // of the only tick, if the timer does not repeat
+    Place place{};    // while it is queued
     uint32_t serial = 0;
+    Slot next_free = kNoSlot;
     uint16_t owed = 0;  // missed ticks that are still to be sent
     TimerKind kind = TimerKind::kOnce;
     bool paused = false;
@@ -88,6 +91,8 @@ class ActorTimers {
     std::vector<Envelope*> ticks;
   };
 
+  // Fetches together what starting or firing a timer would otherwise read one after the other.
+  void Prefetch() const;
   TimerId Add(Turn& turn, Timer timer);
   Slot Find(TimerId id) const;
   TimerId IdOf(Slot slot) const;
@@ -101,22 +106,24 @@ class ActorTimers {
   void SettleWaiting(Turn& turn, Time now);
   static void AimCron(Turn& turn, Timer& timer, Time now);
   void SetAlarm(Turn& turn);
+  Time FirstDue() const { return queue_.empty() ? kNever : queue_.begin()->first.first; }
 
   // Add a timer to queue_, remove it, or move it after its due time has changed.
   void Push(Slot slot);
   void Take(Slot slot);
   void Settle(Slot slot);
 
-  // timers_ holds the timers by slot; free_ lists the free slots, queue_ those that are armed,
-  // ordered by due time, and waiting_ those that wait for the end of a tick.
+  // timers_ holds the timers by slot; the free slots follow first_free_, queue_ has those that are
+  // armed, ordered by due time, and waiting_ those that wait for the end of a tick.
   std::vector<Timer> timers_;
-  std::vector<Slot> free_;
-  Queue queue_;
+  absl::btree_map<Place, Slot> queue_;
   std::vector<Slot> waiting_;
   // The ticks of one-shot timers in the mailbox, and whether they are cancelled. A tick that its mailbox has
   // dropped remains, until later ones push it out.
-  std::map<TimerId, bool> last_ticks_;
+  absl::btree_map<TimerId, bool> last_ticks_;
   std::unique_ptr<Postponed> postponed_;  // mostly null
+  uint64_t pushes_ = 0;
+  Slot first_free_ = kNoSlot;
   uint32_t last_serial_ = 0;
   uint32_t all_cancelled_ = 0;  // ticks up to this serial are void
   CellTimerPtr alarm_;
