@@ -15,6 +15,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
+#include <deque>
 
 #include <absl/base/thread_annotations.h>
 #include <absl/synchronization/mutex.h>
@@ -31,32 +32,44 @@ class InjectionQueue {
   size_t size() const { return size_.load(std::memory_order_relaxed); }  // a hint
 
   void Push(Runnable* cell) {
-    absl::MutexLock lock(&mutex_);
-    cells_.PushBack(cell);
-    size_.store(cells_.size(), std::memory_order_seq_cst);
+    CellList one;
+    one.PushBack(cell);
+    Push(&one);
   }
 
   // Takes all of `cells`, in their order.
   void Push(CellList* cells) {
     absl::MutexLock lock(&mutex_);
-    cells_.Append(cells);
-    size_.store(cells_.size(), std::memory_order_seq_cst);
+    const size_t count = cells->size();
+    if (count == 0) return;
+    if (!batches_.back().empty() && batches_.back().size() + count > kBatchMax)
+      batches_.emplace_back();
+    batches_.back().Append(cells);
+    size_.store(size() + count, std::memory_order_seq_cst);
   }
 
-  // Moves the fair share of one among `workers` to `queue`, at most kBatchMax cells. Returns how
+  // Moves at most the fair share of one among `workers` to `queue`, and at most kBatchMax cells. Returns how
   // many it moved. Called by the owner of `queue`.
   size_t MoveShare(RunQueue* queue, size_t workers) {
     absl::MutexLock lock(&mutex_);
-    const size_t share = std::min({cells_.size() / workers + 1, cells_.size(), kBatchMax});
-    for (size_t i = 0; i < share; ++i) queue->PushBack(cells_.PopFront());
-    queue->NoteBehind(cells_.size());
-    size_.store(cells_.size(), std::memory_order_seq_cst);
-    return share;
+    const size_t share = std::min(size() / workers + 1, kBatchMax);
+    CellList& oldest = batches_.front();
+    CellList taken;
+    if (oldest.size() <= share) taken.Append(&oldest);
+    while (taken.size() < share && !oldest.empty()) taken.PushBack(oldest.PopFront());
+    if (oldest.empty() && batches_.size() > 1) batches_.pop_front();
+    const size_t count = taken.size();
+    size_.store(size() - count, std::memory_order_seq_cst);
+    queue->PushBack(&taken);
+    queue->NoteBehind(size());
+    return count;
   }
 
  private:
   absl::Mutex mutex_;
-  CellList cells_ ABSL_GUARDED_BY(mutex_);
+  // A whole batch moves without a walk along its cells, each of which would be a cache miss under the lock.
+  // There is always one, and only a single one may be empty.
+  std::deque<CellList> batches_ ABSL_GUARDED_BY(mutex_){1};
   std::atomic<size_t> size_{0};
 };
 

@@ -131,6 +131,13 @@ class RunQueue {
     ShowWaiting();
   }
 
+  // Takes all of `cells`, in their order.
+  void PushBack(CellList* cells) {
+    const std::lock_guard lock(lock_);
+    list_.Append(cells);
+    ShowWaiting();
+  }
+
   // Returns the next cell, or null if there is none.
   Runnable* Pop() {
     const std::lock_guard lock(lock_);

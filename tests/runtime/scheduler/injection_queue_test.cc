@@ -35,5 +35,25 @@ TEST(InjectionQueueTest, AShareIsLimitedAndTheLastCellLeavesItEmpty) {
   EXPECT_EQ(injected.MoveShare(&queue, /*workers=*/1), 0u);
 }
 
+TEST(InjectionQueueTest, CellsKeepTheirOrderInBatchesOfAnySize) {
+  std::array<testing::FakeCell, 2000> cells;
+  InjectionQueue injected;
+  RunQueue queue;
+  size_t pushed = 0;
+  size_t popped = 0;
+
+  for (size_t round = 0; popped < cells.size(); ++round) {
+    CellList some;
+    while (some.size() < round * 7 % 50 && pushed < cells.size()) some.PushBack(&cells[pushed++]);
+    injected.Push(&some);
+    const size_t moved = injected.MoveShare(&queue, /*workers=*/1 + round % 5);
+
+    ASSERT_LE(moved, InjectionQueue::kBatchMax);
+    ASSERT_EQ(moved == 0, pushed == popped);
+    while (Runnable* const cell = queue.Pop()) ASSERT_EQ(cell, &cells[popped++]);
+    ASSERT_EQ(injected.size(), pushed - popped);
+  }
+}
+
 }  // namespace
 }  // namespace quern::internal
