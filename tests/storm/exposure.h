@@ -4,7 +4,7 @@
 // - A slow or closed receiver, its provider and a flood excuse the pieces of that receiver, until the
 //   backlog has had the time that its work takes.
 // - A fault excuses the pieces whose route may pass its nodes, until the cluster has had time for repairs.
-//   Only a fault excuses a loss, and only of work that was never durable.
+//   Only a fault or a failed stop excuses a loss, and only of work that was never durable.
 
 #ifndef QUERN_TESTS_STORM_EXPOSURE_H_
 #define QUERN_TESTS_STORM_EXPOSURE_H_
