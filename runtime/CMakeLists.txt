@@ -499,7 +499,7 @@ quern_cc_library(
     src/upkeep/release_check.cc
     src/upkeep/waiting_work.cc
   DEPS quern::runtime_base
-  PRIVATE_DEPS quern::fibers quern::support absl::flat_hash_set absl::strings absl::symbolize absl::synchronization absl::time Threads::Threads PkgConfig::XXHASH)
+  PRIVATE_DEPS quern::fibers quern::support absl::btree absl::flat_hash_set absl::strings absl::symbolize absl::synchronization absl::time Threads::Threads PkgConfig::XXHASH)
 # Boost enters a fiber's first function while it creates the fiber (fiber_fcontext.hpp, create_fiber2). AddressSanitizer would put that
 # frame among those of the creating fiber, which may end first. Without the sanitizer these options have no effect.
 target_compile_options(quern_runtime PRIVATE $<$<CXX_COMPILER_ID:GNU>:--param=asan-use-after-return=0>
