@@ -59,7 +59,7 @@ struct Narrow : Grain<NarrowApi> {
 };
 
 // No grain of this kind is hosted here.
-struct FarApi : Protocol<void(Unencodable)> {
+struct FarApi : Protocol<void(Unencodable), void(std::string)> {
   static constexpr std::string_view kKind = "far";
 };
 
@@ -271,6 +271,27 @@ TEST_F(GrainCallerTest, TellsOutlastSearchesThatABusyExecutorHasDelayed) {
 
   // The searches that have only just begun get the same answer, which is final for them.
   EXPECT_GE(std::ranges::count(network_.told, 'x'), 5'000 - 16);
+}
+
+TEST_F(GrainCallerTest, ScatteredTellsThatWaitForLocationsHaveOneBudget) {
+  const std::string large(size_t{1} << 20, 'x');
+  const auto tell = [this](size_t key, const std::string& text) {
+    return system_.Grain<FarApi>("held-" + std::to_string(key)).Tell(text);
+  };
+  size_t accepted = 0;
+  size_t small = 0;
+
+  while (accepted < 1000 && tell(accepted % 50, large) == TellResult::kAccepted) ++accepted;
+  while (small < 1000 && tell(50, "s") == TellResult::kAccepted) ++small;
+
+  EXPECT_EQ(accepted, kTellsWaitingBytesMax / (2 * large.size()));
+  EXPECT_EQ(small, 16);
+  EXPECT_EQ(system_.dead_letters(DeadLetterReason::kFull), 2);
+  EXPECT_EQ(kept_.Tell(large), TellResult::kAccepted) << "its kind is hosted here";
+  do executor_.RunAll();
+  while (locator_.ReleaseElsewhere() != 0);
+  EXPECT_EQ(network_.told.size(), accepted + small + 1);
+  EXPECT_EQ(tell(51, large), TellResult::kAccepted);
 }
 
 TEST_F(GrainCallerTest, TellsToALocalGrainBypassTheCaller) {

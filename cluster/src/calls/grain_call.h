@@ -12,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "calls/waiting_budget.h"
 #include "quern/cluster/grain_caller.h"
 #include "quern/runtime/internal/cause.h"
 #include "quern/support/backoff.h"
@@ -81,6 +82,7 @@ struct GrainCall {
   std::shared_ptr<AskRelay>
       relay;  // set while a reply is awaited that may be handed back or is claimed
   std::shared_ptr<const int> era;  // kept alive by all calls that began in the same era
+  std::optional<WaitingBudget::Share> share;
 };
 
 using GrainCallPtr = std::shared_ptr<GrainCall>;

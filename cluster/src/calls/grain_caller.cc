@@ -11,11 +11,13 @@
 #include "calls/line_driver.h"
 #include "calls/process_marks.h"
 #include "calls/search_gate.h"
+#include "calls/waiting_budget.h"
 #include "calls/waiting_line.h"
 #include "quern/runtime/dead_letter_hold.h"
 #include "quern/runtime/internal/grain_key.h"
 #include "quern/runtime/internal/returned_messages.h"
 #include "quern/runtime/internal/starvation.h"
+#include "quern/runtime/internal/unfinished_work.h"
 
 namespace quern::cluster {
 
@@ -160,6 +162,7 @@ class GrainCaller::Impl {
     }
     const bool can_be_overtaken = CanBeOvertaken(message);
     Epoch ended;
+    size_t calls_ahead = 0;
     if (const auto waiting = shard.waiting.empty() ? shard.waiting.end() : shard.waiting.find(id);
         waiting != shard.waiting.end()) {
       if (Status room = waiting->second.CheckRoom(id, options_.waiting_per_grain_max);
@@ -170,6 +173,7 @@ class GrainCaller::Impl {
       // Otherwise a line with a busy sender would always have calls to encode.
       const Location* const location = waiting->second.location();
       if (out == nullptr && location != nullptr && !location->is_local) return std::nullopt;
+      calls_ahead = waiting->second.size();
     } else if (const quern::internal::Scratch<Location> location;
                locations_.Find(target.key, &*location, /*tells=*/can_be_overtaken)) {
       target.NotePlace(!location->is_local);
@@ -196,20 +200,36 @@ class GrainCaller::Impl {
         return std::nullopt;
       }
     }
-    if (!message.expects_reply() && sender_->IsElsewhere(id)) {
+    const bool is_far_tell = !message.expects_reply() && sender_->IsElsewhere(id);
+    if (is_far_tell) {
       if (out == nullptr) return std::nullopt;
-      if (Status fits = sender_->CheckSize(id, *out); !fits.ok()) {
-        std::move(message).Fail(std::move(fits));
-        return TellResult::kUnreachable;
-      }
+      if (const auto refused = RefuseFarTell(id, message, *out, calls_ahead)) return refused;
     }
     if (can_be_overtaken) shards_.NoteTell(shard, message.sender().grain, id);
     GrainCallPtr call = NewCall(shard, id, std::move(message));
     call->known = call->rank.addressed = ended;
     call->encoded = out != nullptr;
     if (out != nullptr) out->KeepIn(call->message);
+    if (is_far_tell) call->share.emplace(budget_, out->wire().body.size());
     lines_->Wait(shard, std::move(call), &rest.first);
     return TellResult::kAccepted;
+  }
+
+  // Fails a tell that must not wait for a grain whose kind only other nodes host. Otherwise returns nothing.
+  std::optional<TellResult> RefuseFarTell(const GrainId& id, RemoteMessage& message,
+                                          OutgoingMessage& out, size_t calls_ahead) const {
+    if (Status fits = sender_->CheckSize(id, out); !fits.ok()) {
+      std::move(message).Fail(std::move(fits));
+      return TellResult::kUnreachable;
+    }
+    if (budget_.HasRoom(out.wire().body.size(), calls_ahead) ||
+        !quern::internal::IsTellOfProgram(message)) {
+      return std::nullopt;
+    }
+    std::move(message).Fail(absl::ResourceExhaustedError(
+        "tell " + id.ToString() +
+        ": too many tells of this node wait until their grains are located; slow down"));
+    return TellResult::kFull;
   }
 
   bool MayBeFirstAsk(const RemoteMessage& message) const {
@@ -291,6 +311,7 @@ class GrainCaller::Impl {
   CallerShards& shards_ = lines_->shards();
   LocationCache& locations_ = sender_->locations();
   ProcessMarks stopping_;
+  WaitingBudget budget_;
 };
 
 GrainCaller::GrainCaller(Options options, Locator& locator, remoting::Network& network,

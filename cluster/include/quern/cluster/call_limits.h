@@ -13,6 +13,10 @@ namespace quern::cluster {
 // Calls of one process that wait until one grain is located. More fail with RESOURCE_EXHAUSTED.
 inline constexpr size_t kCallsWaitingPerGrainMax = 100'000;
 
+// Memory of the tells of one process that wait until grains are located whose kinds it does not host. Beyond it, a
+// tell returns kFull, except for the first few small ones per grain.
+inline constexpr size_t kTellsWaitingBytesMax = size_t{256} << 20;
+
 // Locations of grains that a caller remembers.
 inline constexpr size_t kLocationsMax = 1'000'000;
 
