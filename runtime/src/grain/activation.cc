@@ -241,7 +241,9 @@ TurnResult Activation::OnSignals(Turn& turn, uint32_t bits) {
   const ActorTimers* const timers = object_.Timers(/*make=*/false);
   const bool awaits_tick =
       kind_->options.ticks_keep_active && timers != nullptr && timers->HasSingleTickAhead(now);
-  const bool idle = !waited && !awaits_tick && idleness_.IsIdle(now);
+  // In a cluster, the message that has caused the activation follows it, and would otherwise have to cause another.
+  const Duration first_wait = epoch().view_version != 0 ? kFirstMessageWait : Duration::zero();
+  const bool idle = !waited && !awaits_tick && idleness_.IsIdle(now, first_wait);
   const bool shed = !idle && !waited && Shedder::Ends(*this, turn, now);
   if (!store_turn_.MayEnd(idle || shed, kIdleSignal)) return TurnResult::kContinue;
   if (shed) services().grain_host().memory().NoteShed();

@@ -52,12 +52,12 @@ void Idleness::StopWatching() {
   if (timer_ != nullptr) std::exchange(timer_, nullptr)->Retire();
 }
 
-bool Idleness::IsIdle(Time now) {
+bool Idleness::IsIdle(Time now, Duration first_wait) {
   if (open_work_.TakeActivity(now)) {
     SetLastActive(now);
     return false;
   }
-  return now - last_active() >= timeout();
+  return now - last_active() >= (has_had_message_ ? timeout() : std::max(timeout(), first_wait));
 }
 
 }  // namespace quern::internal

@@ -52,12 +52,13 @@ class Idleness {
   bool ran_message() const { return ran_message_; }
   void EndTurn(Time now) {
     ran_message_ = false;
+    has_had_message_ = true;
     SetLastActive(now);
     open_work_.NoteActivity();
   }
 
-  // Returns true if there was no activity during the timeout.
-  bool IsIdle(Time now);
+  // Returns true if there was no activity during the timeout. Before the first message, that is at least `first_wait`.
+  bool IsIdle(Time now, Duration first_wait = Duration::zero());
 
   // Returns the time at which the last handler ended.
   Time last_active() const { return Time(Duration(last_active_.load(std::memory_order_relaxed))); }
@@ -79,6 +80,7 @@ class Idleness {
   IdleTimer* timer_ = nullptr;
   OpenWork open_work_;
   bool ran_message_ = false;  // true if a handler ran in this turn
+  bool has_had_message_ = false;
 };
 
 }  // namespace quern::internal

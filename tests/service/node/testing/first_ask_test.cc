@@ -128,6 +128,25 @@ TEST_P(FirstAskTest, OnlyAnOwnerThatIsAThirdNodeCostsARoundTrip) {
   EXPECT_THAT(second, ElementsAre(1));
 }
 
+TEST(FirstTellTest, AGrainWithAShortIdleTimeoutWaitsForIt) {
+  World world;
+  const auto configure = [&](int node, ClusterNodeOptions& options) {
+    if (node == 2) options.kinds = {KindOf<Desk>({.idle_timeout = kRoundTrip / 10}, &world)};
+  };
+  TestCluster cluster({.nodes = 3, .configure = configure, .node_round_trip = kRoundTrip});
+  cluster.RunFor(1s);
+
+  for (int key = 0; key < kKeys; ++key)
+    cluster.system(0).Grain<DeskApi>(std::to_string(key)).Tell(Note());
+  cluster.RunFor(1s);
+
+  for (int key = 0; key < kKeys; ++key) {
+    EXPECT_EQ(world.starts[std::to_string(key)], 1);
+    EXPECT_EQ((world.notes[{std::to_string(key), 0}]), 1);
+  }
+  EXPECT_THAT(cluster.system(2).network_port().Activations(), ::testing::IsEmpty());
+}
+
 TEST_P(FirstAskTest, AnErrorOfTheHandlerShowsWhereTheGrainIs) {
   Warm();
   for (int i = 0; i < kKeys; ++i) {
