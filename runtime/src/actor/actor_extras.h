@@ -80,6 +80,7 @@ struct ActorExtras {
   std::unique_ptr<Failures> failures;
   std::shared_ptr<Pipes> pipes;
 };
+static_assert(sizeof(ActorExtras) <= 256, "the next size class of jemalloc has 320 bytes");
 
 }  // namespace quern::internal
 

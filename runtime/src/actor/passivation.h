@@ -71,7 +71,7 @@ class Passivation {
  private:
   void Arm(Turn& turn, Time due);
 
-  OpenWork open_work_;
+  [[no_unique_address]] OpenWork open_work_;  // its padding holds the two flags
   // Written on the actor's turn, read by the root for eviction.
   std::atomic<bool> paused_{false};
   bool had_message_ = false;               // a message came since last_active_ was updated
